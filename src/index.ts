@@ -6,7 +6,7 @@
 export { open, type OpenOptions } from './api/service/open.ts'
 export { connect, openNode } from './api/open.ts'
 export { startLocalCluster, type CutOptions, type LocalCluster, type LocalClusterOptions } from './api/local-cluster.ts'
-export type { AlteredKeyspace, DroppedKeyspace, Store } from './api/node/store.ts'
+export type { AdviseOptions, AlteredKeyspace, DroppedKeyspace, Store } from './api/node/store.ts'
 export type {
   MapChange,
   MapDetails,
@@ -111,6 +111,7 @@ export type {
   MoveStatus,
   TopKeys,
 } from './core/protocol/report-message.ts'
+export type { Advice, AdviceNote, AdvisedSetting, StaleShare } from './core/advice/advice.ts'
 export type { AddOptions } from './api/members/member-changes.ts'
 export type { SetAsideResult } from './api/members/set-aside-order.ts'
 export type { Stage } from './core/model/membership/layout.ts'

@@ -8,6 +8,7 @@ export const SLOW = {
   /** About ten seconds or more each. `.ci/run` includes them. */
   seconds: files(
     'search/programs/model',
+    'stories/advice/accuracy',
     'stories/backup/{restore-absent,round-trips,ways-back}',
     'stories/calls/{own-replica,retry-advice}',
     'stories/fleet/{deploys,folders,node-life,one-cluster,only-copies,replaced,resting,sole-votes,takeover}',

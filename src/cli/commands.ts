@@ -33,6 +33,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   Operating: {
     members: async () => (await import('./operate/members.ts')).membersCommand,
     keyspaces: async () => (await import('./keys/keyspaces.ts')).keyspacesCommand,
+    advise: async () => (await import('./keys/advise.ts')).adviseCommand,
     alter: async () => (await import('./keys/alter.ts')).alterCommand,
     drop: async () => (await import('./keys/drop.ts')).dropCommand,
     backup: async () => (await import('./transfer/backup.ts')).backupCommand,

@@ -4,6 +4,7 @@ import { append } from '../../src/core/base/append.ts'
 import { indexOf } from '../../src/core/model/membership/membership.ts'
 import { connect, type Node } from '../../src/index.ts'
 import { idOf, SECRET, sharedOptionsOf, urlOf, zoneOf, type Pod } from './platform/pods.ts'
+import { askForAdvice, asksForAdvice } from './advice.ts'
 import { Calls } from './calls.ts'
 import { play, targetOf } from './events.ts'
 import { textOf, type Finding, type Operation, type Tenure } from './history.ts'
@@ -83,6 +84,7 @@ export class Run {
       )
     await load?.begin()
     setInterval(() => this.#watch(), WATCH_MS)
+    if (asksForAdvice(site)) void askForAdvice(site, this.calls, () => this.#callers)
     await Promise.all(plan.steps.map((step) => sleep(step.atMs).then(() => this.#take(step))))
     await (load?.end() ?? sleep(2_000))
     this.#probes.stop()

@@ -73,6 +73,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     offer: { kind: 'offer', id: 1, keyspace: 1, source: 'operator', seen: [], asOf: 0, entries: [] },
     'set-aside': { kind: 'set-aside', id: 1, action: 'discard' },
     report: { kind: 'report', id: 1, topic: 'large-keys', keyspace },
+    sample: { kind: 'sample', id: 1, keyspace, spanMs: 0, writesMax: 1 },
     agree: { kind: 'agree', id: 1, entries: held },
     collect: { kind: 'collect', id: 1, entries: held },
     announce: { kind: 'announce', id: 1, ...boot, bootCounter: 9, known: 1, recoveryEpoch: 0 },

@@ -93,7 +93,7 @@ export interface ScanOptions extends CallOptions {
 
 /** Options of a read in a CP keyspace. */
 export interface LookOptions extends CallOptions {
-  /** `linearizable` by default. `stale` asks the nearest replica, whose value can be old. */
+  /** `linearizable` by default. `stale` asks the nearest replica, whose value can be old, or come from a write that never commits. */
   readonly level?: 'linearizable' | 'stale' | undefined
   /**
    * How old the answer may be, in milliseconds. The process answers from memory if it has a strict read of the key that began

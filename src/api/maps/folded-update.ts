@@ -52,8 +52,8 @@ export interface UpdateSteps<V, Plan> {
   /** Resolves to `undefined` if it has to be repeated: the key has changed meanwhile, or the keyspace has only just opened. */
   read(plan: Plan, options: CallOptions): Promise<Basis | undefined>
   entryOf(plan: Plan, basis: Basis): Entry<V>
-  /** Counts a step of another call as one of this call too. */
-  count(kind: 'get' | 'put', receipt: Receipt): void
+  /** Counts the steps of another call as those of this call too. */
+  count(plan: Plan, steps: Pick<Updated<V>, 'read' | 'write'>): void
 }
 
 export interface Updated<V> {
@@ -135,12 +135,7 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
 
   /** @param first the call that has taken the steps */
   #succeed(updated: Updated<V>, first: FoldedUpdate<V, Plan>): void {
-    if (first !== this && !this.isOver) {
-      this.run(() => {
-        this.#steps.count('get', updated.read)
-        this.#steps.count('put', updated.write)
-      })
-    }
+    if (first !== this && !this.isOver) this.run(() => this.#steps.count(this.#plan, updated))
     this.resolve(updated)
   }
 

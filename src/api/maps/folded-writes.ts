@@ -28,10 +28,12 @@ export interface WritePlan {
   readonly readFirst: boolean | undefined
   readonly signal: AbortSignal | undefined
   readonly allowance: Allowance
-  /** Its place among the writes under way, which `admits` assigns. */
+  /** Its place among the writes under way, which `admit` assigns, and the write that was there before it. */
   slot: number
-  /** The write of its key that has started next, while it was under way. */
+  earlierInSlot: WritePlan | undefined
+  /** The write of its key that has started next, and one far down that chain. The chain grows while any of them is under way. */
   next: WritePlan | undefined
+  lastKnown: WritePlan | undefined
 }
 
 /** Starts a write without its signal. It has the time that is left to the write that has waited longest. */
@@ -60,38 +62,63 @@ const SLOTS = 1_024
 export class FoldedWrites implements HeldWrites {
   readonly #config: FoldConfig
   /**
-   * The latest write under way, by the hash of its key. If another key takes its slot, the next write is merely not held. A `Map`
-   * that gains and loses a key with every write made each set measurably slower.
+   * The writes under way, by the hash of their keys: in each slot a list that begins with the latest. A `Map` that gains and loses a
+   * key with every write makes each set measurably slower.
    */
-  readonly #latest = Array.from<WritePlan | undefined>({ length: SLOTS })
+  readonly #underWay = Array.from<WritePlan | undefined>({ length: SLOTS })
   readonly #held = new Map<string, { readonly writes: Set<Held>; readonly timer: NodeJS.Timeout }>()
 
   constructor(config: FoldConfig) {
     this.#config = config
   }
 
-  /** Returns false if the write has to be held. Otherwise the caller starts it, and reports its end. */
-  admits(plan: WritePlan): boolean {
-    const latest = this.#latest[(plan.slot = slotOf(plan.key))]
-    if (latest !== undefined || this.#held.size > 0) {
-      if (!this.#config.gate.isCallable || plan.signal?.aborted === true) return true
-      if (latest?.key === plan.key && isAlike(latest, plan)) return false
-      this.#start(plan.key)
-      this.#link(plan)
+  /**
+   * `held`: the write has to be held. Otherwise the caller starts it, and reports its end. `overtakes`: an earlier write of its key is
+   * under way, and may have to end with this one.
+   */
+  admit(plan: WritePlan): 'alone' | 'overtakes' | 'held' {
+    plan.slot = slotOf(plan.key)
+    if (this.#underWay[plan.slot] === undefined && this.#held.size === 0) {
+      this.#underWay[plan.slot] = plan
+      return 'alone'
     }
-    this.#latest[plan.slot] = plan
+    if (!this.#config.gate.isCallable || plan.signal?.aborted === true) return 'alone'
+    const latest = this.#latestBeside(plan)
+    if (latest !== undefined && isAlike(latest, plan)) return 'held'
+    this.#start(plan.key)
+    return this.#enter(plan) ? 'overtakes' : 'alone'
+  }
+
+  /** The latest write of its key that is under way. */
+  #latestBeside({ key, slot }: WritePlan): WritePlan | undefined {
+    let other = this.#underWay[slot]
+    while (other !== undefined && other.key !== key) other = other.earlierInSlot
+    return other
+  }
+
+  /** Returns whether it follows another write of its key. */
+  #enter(plan: WritePlan): boolean {
+    const latest = this.#latestBeside(plan)
+    plan.earlierInSlot = this.#underWay[plan.slot]
+    this.#underWay[plan.slot] = plan
+    if (latest === undefined) return false
+    let last = latest.lastKnown ?? latest
+    while (last.next !== undefined) last = last.next
+    last.next = latest.lastKnown = plan
     return true
   }
 
-  #link(plan: WritePlan): void {
-    const latest = this.#latest[plan.slot]
-    if (latest?.key === plan.key) latest.next = plan
-  }
-
   ended(plan: WritePlan): void {
-    const { key, slot } = plan
-    if (this.#latest[slot] === plan) this.#latest[slot] = undefined
-    if (this.#held.size > 0 && this.#held.has(key) && this.#latest[slot]?.key !== key) this.#startSoon(key)
+    const { key, slot, earlierInSlot } = plan
+    const isAwaited = this.#held.size > 0 && this.#held.has(key) && (this.#latestBeside(plan) ?? plan) === plan
+    let later = this.#underWay[slot]
+    if (later === plan) this.#underWay[slot] = earlierInSlot
+    else {
+      while (later !== undefined && later.earlierInSlot !== plan) later = later.earlierInSlot
+      if (later !== undefined) later.earlierInSlot = earlierInSlot
+    }
+    plan.earlierInSlot = undefined
+    if (isAwaited) this.#startSoon(key)
   }
 
   /** The next call begins after the input that the engine is handling. */
@@ -140,8 +167,7 @@ export class FoldedWrites implements HeldWrites {
     const writes = [...held.writes]
     const [oldest, last] = [writes[0], writes.at(-1)]
     if (oldest === undefined || last === undefined) return
-    this.#link(last.plan)
-    this.#latest[last.plan.slot] = last.plan
+    this.#enter(last.plan)
     const sent = last.send(oldest.plan.allowance).finally(() => this.ended(last.plan))
     for (const write of writes) {
       write.isSent = true

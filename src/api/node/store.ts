@@ -1,4 +1,5 @@
 /** The API that nodes and clients share: keyspaces, maps, sessions, locks, members and status. */
+import type { Advice } from '../../core/advice/advice.ts'
 import { invalid } from '../../core/base/errors.ts'
 import type { LatencySamples } from '../../core/base/latency-samples.ts'
 import { shown } from '../../core/base/shape.ts'
@@ -45,6 +46,7 @@ import { StoreMonitor, type StoreStatus } from '../status/store-monitor.ts'
 import { inspectKey, type InspectedCopy } from './inspect.ts'
 import type { Wiring } from './wiring.ts'
 import type { BusyKey, KeyspaceSizes, LargeKey, TopKeys } from '../../core/protocol/report-message.ts'
+import { advise, durationOf } from '../reports/advise.ts'
 import type { ClusterReports, Question } from '../reports/cluster-reports.ts'
 import { busyKeys, keyspaceSizes, largeKeys } from '../reports/stored-data.ts'
 
@@ -56,6 +58,14 @@ export interface DroppedKeyspace {
   readonly dropped: boolean
   /** The replicas that have not stored the drop yet. They erase their records once they are reachable. */
   readonly waiting: readonly string[]
+}
+
+/** The options of `advise`. */
+export interface AdviseOptions {
+  /** How long the calls are watched: a minute by default, at least a second, and at most an hour. */
+  readonly durationMs?: number | undefined
+  /** Ends the call with `QUORATE_ABORTED`. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /** The result of `alterKeyspace`. */
@@ -230,6 +240,31 @@ export abstract class Store {
    */
   async busyKeys(keyspace?: string, options: CallOptions = NOTHING): Promise<TopKeys<BusyKey>> {
     return busyKeys(this.reports, await this.#question('a list of busy keys', keyspace, options))
+  }
+
+  /**
+   * Watches the calls that the application makes on a map, in all members and in this process. Resolves with what each pair of R and W
+   * would have done to those calls: their latency, and the share of stale reads. The call writes nothing and changes no setting. It does
+   * not see the calls of other clients. A client with restricted rights has to be allowed to read every key of the map.
+   *
+   * Throws `QUORATE_INVALID_OPTION` for an unknown map, `QUORATE_FORBIDDEN`, `QUORATE_KEYSPACE_DROPPED`, `QUORATE_UNAVAILABLE`,
+   * `QUORATE_TIMEOUT`, `QUORATE_ABORTED`, `QUORATE_CLOSED`.
+   */
+  async advise(name: string, given: AdviseOptions = NOTHING): Promise<Advice> {
+    const { signal, durationMs } = checked(() => {
+      checkName(name)
+      const options = optionsOf(given, ['durationMs', 'signal'], 'advice')
+      return { signal: options.signal, durationMs: durationOf(options.durationMs) }
+    })
+    const { engine, membership, coordinator, reports, zone, isFleet, mesh } = this.#parts
+    reports.checkRights('advice', name)
+    reports.checkOpen(signal)
+    const registered = (): Promise<KeyspaceDefinition | undefined> => this.#handles.registered(name)
+    const definition = await registered()
+    if (definition === undefined) throw invalid(`there is no map ${name}`)
+    const { frameBytesMax } = mesh.settings.sizes
+    const own = { name: this.id, zone, isFleet, frameBytesMax, registered }
+    return advise({ engine, membership, reports, peers: coordinator.peers, ...own }, definition, { signal, durationMs })
   }
 
   async #question(what: string, name: string | undefined, given: CallOptions): Promise<Omit<Question, 'topic'>> {

@@ -36,7 +36,7 @@ export interface Question extends CallOptions {
 /** By member: its report, or a phrase that says why there is none. */
 export type Reports = ReadonlyMap<number, Reported | string>
 
-const SILENT = 'does not answer'
+export const SILENT = 'does not answer'
 const ASK_MS_MAX = 200
 /** A member is given up after this much silence, and a few round trips. */
 const SILENT_MS = 2_000
@@ -109,17 +109,17 @@ export class ClusterReports {
     const beganAtMs = performance.now()
     for (let [pauseMs, progress, advancedAtMs] = [2, 0, beganAtMs]; ; pauseMs = Math.min(ASK_MS_MAX, 2 * pauseMs)) {
       const isAway = (): boolean => !peers.usable(member, engine.system.monotonicMs())
-      this.#checkOpen(signal)
+      this.checkOpen(signal)
       if (isAway()) return SILENT
       const last: { report?: Reported } = {}
       const forget = engine.members.requestReport(member, request, (report) => (last.report = report))
-      const silentMs = SILENT_MS + SILENT_ROUND_TRIPS * peers.latencyMs(member)
+      const silentMs = silentMsOf(peers.latencyMs(member))
       await until(() => last.report !== undefined || isAway() || engine.isStopped || signal?.aborted === true, {
         withinMs: Math.min(silentMs, beganAtMs + timeoutMs - performance.now()),
         everyMs: 2,
       })
       forget()
-      this.#checkOpen(signal)
+      this.checkOpen(signal)
       if (last.report === undefined) return SILENT
       if (last.report.isDone) return last.report
       const nowMs = performance.now()
@@ -131,10 +131,16 @@ export class ClusterReports {
     }
   }
 
-  #checkOpen(signal: AbortSignal | undefined): void {
+  /** Throws `QUORATE_ABORTED` or `QUORATE_CLOSED`. */
+  checkOpen(signal: AbortSignal | undefined): void {
     if (signal?.aborted === true) throw new QuorateError('QUORATE_ABORTED', 'the wait for the replicas was aborted')
     if (this.#config.engine.isStopped) throw new QuorateError('QUORATE_CLOSED', 'this store is closed')
   }
+}
+
+/** How long a member with this round trip may take to answer. */
+export function silentMsOf(latencyMs: number): number {
+  return SILENT_MS + SILENT_ROUND_TRIPS * latencyMs
 }
 
 export function statesIn(reports: Reports): ReadonlyMap<number, ReplicaState | string> {

@@ -18,6 +18,8 @@ export interface Stage {
   ask(via: string, question: Question): Promise<BothAnswers>
   visit(replica: string): { readonly token: number }
   steady(via: string | undefined): void
+  /** Makes calls for a few seconds, and says what other quorums would do to them. */
+  advise(): Promise<object>
   /** Adds a replica to the cluster. */
   add(): Promise<object>
   remove(id: string): Promise<object>
@@ -56,6 +58,10 @@ export function actionsOf(stage: Stage): (name: string) => Action | undefined {
     story: (body) => playStory(stage, fieldsOf(body, ['step'])),
     quorum: (body) => playQuorums(stage, fieldsOf(body, ['step', 'write', 'read'])),
     steady: async (body) => steady(stage, fieldsOf(body, ['via'])),
+    advise: async (body) => {
+      fieldsOf(body, [])
+      return stage.advise()
+    },
     add: async (body) => {
       fieldsOf(body, [])
       return stage.add()

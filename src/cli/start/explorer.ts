@@ -13,6 +13,8 @@ import { FenceGate, MemoryFences } from '../../api/leadership/fence-gate.ts'
 import { ClusterWatch, httpSource, type ReportSource } from '../../http/dashboard/cluster-watch.ts'
 import type { ClusterView, PlayView, ReplicaView, ResourceView } from '../../http/dashboard/cluster-view.ts'
 import type { Report } from '../../http/routes/report.ts'
+import type { Advice } from '../../core/advice/advice.ts'
+import { adviceOnPlay } from './explorer-advice.ts'
 import { askBoth, type BothAnswers, type Question, type SideAnswer } from './explorer-calls.ts'
 import { actionsOf, type Stage } from './explorer-actions.ts'
 import { Story } from './explorer-story.ts'
@@ -59,6 +61,9 @@ export class Explorer implements Stage {
   readonly #changes: MemberChanges
   readonly #sources: ReportSource[]
   readonly #names: ExplorerNames
+  readonly #clients: Clients
+  /** Pages that ask at the same time share it. */
+  #advice: Promise<Advice> | undefined
   #isChanging = false
   readonly #watch: ClusterWatch
   readonly #gate = new FenceGate(new MemoryFences())
@@ -74,6 +79,7 @@ export class Explorer implements Stage {
     this.supervisor = supervisor
     this.#names = names
     this.#changes = changes
+    this.#clients = clients
     this.#sources = Object.entries(supervisor.status).map(([id, { http }]) => httpSource(id, http))
     this.#watch = new ClusterWatch({
       sources: this.#sources,
@@ -206,6 +212,12 @@ export class Explorer implements Stage {
     const isRunning = this.#steadyVia !== undefined
     this.#steadyVia = via
     if (via !== undefined && !isRunning) void this.#writeSteadily()
+  }
+
+  advise(): Promise<Advice> {
+    const servers = Object.values(this.supervisor.status).map(({ http }) => http)
+    const stage = { observer: this.#clients.observer, map: this.#names.keyspaces.ap, servers }
+    return (this.#advice ??= adviceOnPlay(stage).finally(() => (this.#advice = undefined)))
   }
 
   close(): void {

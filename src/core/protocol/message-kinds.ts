@@ -82,6 +82,7 @@ type HostKind =
   | 'inform-members'
   | 'set-aside'
   | 'report'
+  | 'sample'
   | 'refusing'
   | 'addresses'
   | 'granted'
@@ -91,6 +92,7 @@ type HostKind =
   | 'layout'
   | 'set-aside-report'
   | 'reported'
+  | 'sampled'
 
 type Table = Readonly<Record<ToReplica['kind'], ForReplica>> &
   Readonly<Record<BatchRequest['kind'], Batch>> &
@@ -214,6 +216,7 @@ export const KINDS: Table = {
   'inform-members': host('control'),
   'set-aside': host('calls'),
   report: host('calls'),
+  sample: host('calls'),
   refusing: host('control'),
   addresses: host('control'),
   granted: host('control'),
@@ -223,6 +226,7 @@ export const KINDS: Table = {
   layout: host('control'),
   'set-aside-report': host('calls'),
   reported: host('calls'),
+  sampled: host('calls'),
   'layout-chosen': host('calls'),
 }
 

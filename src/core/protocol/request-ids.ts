@@ -13,6 +13,8 @@ export const RELAY_IDS: number = 2 ** 52 + 2 ** 50
 export const ELECTION_IDS: number = 2 ** 52 + 2 ** 51
 /** Watchers. */
 export const LISTENER_IDS: number = 2 ** 52 + 2 ** 51 + 2 ** 50
+/** The probes of samples (advice/sampler.ts). */
+export const PROBE_IDS: number = 2 ** 52 + 2 ** 51 + 2 ** 50 + 2 ** 49
 
 export function isBatchId(id: number): boolean {
   return id >= BATCH_IDS && id < HANDOFF_IDS

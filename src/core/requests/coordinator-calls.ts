@@ -72,6 +72,10 @@ export interface PutCall extends KeyCall {
   readonly wasSent?: boolean
   /** Whether it is part of a bulk write. Such writes share their coordinating replica where they can. */
   readonly isBulk?: boolean
+  /** For samples: when the application made the call of which this is a step, on the monotonic clock. Now by default. */
+  readonly calledAtMs?: number
+  /** For samples: whether an earlier step of that call has sent the value already (ap/overwrite.ts). */
+  readonly isSecondCopy?: boolean
 }
 
 /** Merges the record of a backup into what the replicas have. */

@@ -22,6 +22,11 @@ export class WriteClock {
     this.#driftMsMax = driftMsMax
   }
 
+  /** The time that a timestamp would have now, in Unix milliseconds. */
+  readMs(now: Now): number {
+    return Math.max(now.wallMs, wallOf(this.#clock.last))
+  }
+
   /** The timestamp of a new write. Throws `QUORATE_LIMIT` if the clock is decades ahead. */
   next(now: Now): number {
     if (now.wallMs > LAST_MS) {

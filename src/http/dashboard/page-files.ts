@@ -4,7 +4,7 @@ import { QuorateError } from '../../core/base/errors.ts'
 import type { Answer } from '../request/answer.ts'
 
 const SCRIPTS =
-  'actions chart colours connection dom events health lane leader main ' +
+  'actions advice chart colours connection dom events health lane leader main ' +
   'menu picture places quorum reach sides story summary traffic values'
 
 /** Content types by file name. */

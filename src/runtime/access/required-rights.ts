@@ -91,6 +91,7 @@ const NEEDS: Entries = {
     const isOfKeys = topic === 'large-keys' || topic === 'busy-keys'
     return isOfKeys && keyspace !== 0 ? holder.readsFrom(keyspace, '') : MEMBERSHIP
   },
+  sample: (holder, { keyspace }) => holder.readsFrom(keyspace, ''),
   announce: membersOnly,
   advertise: membersOnly,
   inform: membersOnly,

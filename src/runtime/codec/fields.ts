@@ -86,6 +86,24 @@ export function only<Of>(
   }
 }
 
+/** A finite number that is not negative. */
+export const amount: Field<number> = only(
+  float64,
+  (value) => Number.isFinite(value) && value >= 0,
+  (value) => `${value} is no amount`,
+)
+
+/** A flag, and the value if it is set. */
+export function optional<Of>(field: Field<Of>): Field<Of | undefined> {
+  return {
+    write: (writer, value) => {
+      flag.write(writer, value !== undefined)
+      if (value !== undefined) field.write(writer, value)
+    },
+    read: (reader, limits, earlier) => (reader.flag() ? field.read(reader, limits, earlier) : undefined),
+  }
+}
+
 /** A count and that many items. A count that is too high ends in `Malformed` at the end of the bytes. */
 export function list<Of>(count: Field<number>, item: Field<Of>): Field<readonly Of[]> {
   return {

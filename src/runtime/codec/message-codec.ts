@@ -67,6 +67,7 @@ import type {
   Yielded,
 } from '../../core/protocol/offer-message.ts'
 import type { Reported, ReportRequest } from '../../core/protocol/report-message.ts'
+import type { Sampled, SampleRequest } from '../../core/protocol/sample-message.ts'
 
 export type { MessageLimits } from './fields.ts'
 export type { WireMessage } from './message-tables.ts'
@@ -253,6 +254,7 @@ export type RequestMessage =
   | Claim
   | SetAsideRequest
   | ReportRequest
+  | SampleRequest
   | Announce
   | LayoutRequest
   | Advertise
@@ -281,6 +283,7 @@ export type AnswerMessage =
   | Yielded
   | SetAsideReport
   | Reported
+  | Sampled
   | Announced
   | Granted
   | Refusing

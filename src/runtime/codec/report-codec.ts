@@ -12,39 +12,22 @@ import {
   type StoredSize,
 } from '../../core/protocol/report-message.ts'
 import {
+  amount,
   fields,
   flag,
-  float64,
   list,
   oneOf,
-  only,
+  optional,
   text,
   uint16,
   uint32,
   uint8,
   whole,
-  type Field,
   type Table,
 } from './fields.ts'
 import { memberSet } from './protocol-fields.ts'
 
-/** A flag, and the value if it is set. */
-function optional<Of>(field: Field<Of>): Field<Of | undefined> {
-  return {
-    write: (writer, value) => {
-      flag.write(writer, value !== undefined)
-      if (value !== undefined) field.write(writer, value)
-    },
-    read: (reader, limits, earlier) => (reader.flag() ? field.read(reader, limits, earlier) : undefined),
-  }
-}
-
 const words = text(65_535)
-const amount = only(
-  float64,
-  (value) => Number.isFinite(value) && value >= 0,
-  (value) => `${value} is no amount`,
-)
 
 const disk = fields<DiskStatus>({
   freeBytes: optional(amount),

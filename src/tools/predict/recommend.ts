@@ -1,5 +1,6 @@
 /** Finds the r and w that keep a promise such as "99.9 % fresh within 10 ms", and the cheapest of them. */
 import { invalid } from '../../core/base/errors.ts'
+import { shareInterval } from '../../core/base/share-interval.ts'
 import type { Prediction } from './prediction.ts'
 import { Trials, type TrialsOptions } from './trials.ts'
 
@@ -103,20 +104,13 @@ function candidateOf(
     r,
     w,
     strict,
-    meets: strict || atLeast({ share: pFresh, trials }) >= promise.probability,
+    meets: strict || shareInterval(Math.round(pFresh * trials), trials)[0] >= promise.probability,
     pFresh,
     tVisibilityMs: prediction.tVisibility(promise.probability),
     readMs,
     writeMs,
     costMs: readFraction * readMs + (1 - readFraction) * writeMs,
   }
-}
-
-/** The lower end of Wilson's score interval at 95 %. */
-function atLeast({ share, trials }: { readonly share: number; readonly trials: number }): number {
-  const z = 1.96
-  const spread = z * Math.sqrt((share * (1 - share) + z ** 2 / (4 * trials)) / trials)
-  return (share + z ** 2 / (2 * trials) - spread) / (1 + z ** 2 / trials)
 }
 
 function checkShare(value: number, name: string): void {

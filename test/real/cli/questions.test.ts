@@ -64,6 +64,20 @@ test('the metrics: have every series that an alert rule names, and the size of t
   expect(text).toContain(`\nquorate_disk_size_bytes ${blocks * bsize}\n`)
 })
 
+test('advise: counts the calls of the members, for a client that may read the map', async () => {
+  const stop = new AbortController()
+  const reading = (async () => {
+    while (!stop.signal.aborted) await cluster.node('b').map('flags').get('dark')
+  })()
+  const { stdout } = await run('advise flags --duration 1', SHOP)
+  stop.abort()
+  await reading
+  expect(stdout).toMatch(/^flags: [1-9][\d,]* reads? and 0 writes in 1 s, from 1 process\n +setting +read p50/)
+  expect(stdout.match(/^ +r \d, w \d /gm)).toHaveLength(9)
+  expect((await run('advise carts --duration 1', SHOP)).stderr).toContain('QUORATE_FORBIDDEN')
+  expect((await run('advise flags --duration 0')).code).toBe(2)
+})
+
 test('status --slow: names the replica behind a slow link', async () => {
   for (const to of ['a', 'b']) cluster.slow({ from: 'c', to, delayMs: 400 })
   const pings = (): number[] =>
@@ -125,6 +139,7 @@ test('a replica of the previous release: answers, and keeps its link', async () 
     await nodes[0].map('carts').set('alice', 1)
     const { keyspaces, unknown } = await nodes[0].keyspaceSizes()
     expect([keyspaces[0]?.keys, unknown]).toEqual([1, {}])
+    expect((await nodes[0].advise('carts', { durationMs: 1_000 })).unknown).toEqual({ b: 'runs an older release' })
     expect(nodes[0].status().replicas['b']?.state).toBe('reachable')
   } finally {
     await Promise.all(nodes.map((node) => node.crash()))

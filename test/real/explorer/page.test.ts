@@ -217,6 +217,17 @@ describe('explorer', needs('Chromium'), () => {
     expect(phone.complaints).toEqual([])
   })
 
+  test('advice: has a row for each pair of R and W, from calls that the replicas make', async () => {
+    await window.more()
+    await window.page.getByRole('button', { name: 'Watch 5 s of calls' }).click()
+    const rows = window.page.locator('#advice tbody tr')
+    await rows.first().waitFor({ timeout: 0 })
+    expect(await rows.count()).toBe(9)
+    expect(await rows.filter({ hasText: 'R = 2, W = 2' }).textContent()).toContain('never')
+    expect(await window.page.locator('#advice caption').textContent()).toMatch(/^[1-9]\d* reads and [1-9]\d* writes$/)
+    await window.pictures('advice')
+  })
+
   test('the dashboard of one replica is the same page without the levers', async () => {
     const dashboard = await windows.open(`http://127.0.0.1:${place.port + 101}/`)
     expect(await dashboard.page.title()).toBe('quorate dashboard')

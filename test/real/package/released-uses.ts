@@ -157,3 +157,7 @@ export const leveled = [
   map.watch({ level: 'one' }),
   map.clear({ level: 'one' }),
 ]
+
+export const advised: Promise<Level | undefined> = store
+  .advise('carts', { durationMs: 1_000 })
+  .then(({ settings, recommended }) => (recommended ?? settings.find(({ stale }) => stale === 'never'))?.read)

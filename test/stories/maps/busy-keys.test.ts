@@ -64,6 +64,18 @@ describe('a crowded lock', () => {
     }),
   )
 
+  test('two callers in each process that ask again at once: no call waits for more than two turns of each process', () =>
+    inCrowd({ nodes: 5, latency: FAR }, async (crowd) => {
+      const waits: number[] = []
+      await crowd.each(2, async (store) => {
+        while (waits.length < 30) {
+          const before = waits.length
+          await store.withLock('stock', () => waits.push(waits.length - before), { timeoutMs: 60_000 })
+        }
+      })
+      expect(Math.max(...waits)).toBeLessThanOrEqual(10)
+    }))
+
   test('waiters that time out or abort: cost the others nothing, and each holder has its own lease', () =>
     inCrowd({ latency: RACK }, async (crowd) => {
       const holder = crowd.stores[0]?.withLock('stock', () => sleep(300))
@@ -310,6 +322,26 @@ describe('folded updates', () => {
       )
     }))
 })
+
+test.for(['held', 'with another timeout', 'beside keys with the same hash'])(
+  'a set that has to write twice: does not undo a later one, %s',
+  (how) =>
+    withMap(
+      {},
+      async (map, { stores }) => {
+        // The concurrent write makes the first set write twice.
+        const rival = stores[0]?.map('m').set('k', 1)
+        const first = map.set('k', 2, { timeoutMs: 2_000 })
+        const others = how.startsWith('beside') ? upTo(2_000).map((n) => map.set(`other-${n}`, n)) : []
+        await sleep(10)
+        const later = map.set('k', 3, { timeoutMs: how === 'with another timeout' ? 3_000 : 2_000 })
+        await Promise.all([rival, first, later, ...others])
+        await sleep(2_000)
+        expect((await map.details('k')).siblings).not.toContain(2)
+      },
+      { latency: FAR },
+    ),
+)
 
 describe('folded sets', () => {
   test('a hundred at once: send few values, and the last one stays with its expiry', () =>

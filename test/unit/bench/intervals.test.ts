@@ -1,13 +1,8 @@
 /** The intervals of the benchmark cover the truth as often as they say, and its texts say how much is known. */
+import { shareInterval, type Interval } from '../../../src/core/base/share-interval.ts'
 import { expect, test } from 'vitest'
 import { Random } from '../../../src/core/base/random.ts'
-import {
-  lowest,
-  meanInterval,
-  medianShares,
-  shareInterval,
-  type Interval,
-} from '../../../src/tools/bench/harness/intervals.ts'
+import { lowest, meanInterval, medianShares } from '../../../src/tools/bench/harness/intervals.ts'
 import { percentileText, rangeText, shareText } from '../../../src/tools/bench/matrix/figures.ts'
 
 /** The share of 1,000 intervals that contain the truth. */

@@ -14,7 +14,7 @@
  *
  * There is one tree for each n among the keyspaces, since a partition has other replicas with another n.
  *
- * docs/internals/performance.md compares alternatives. With a million keys one difference
+ * docs/internals/anti-entropy.md compares alternatives. With a million keys one difference
  * costs 1.5 kB and four round trips, and a thousand differences cost 160 bytes each beside their records.
  *
  * The caller reports each write once, with the digest that the key had before.

@@ -32,6 +32,11 @@ export class HybridClock {
   #leftUpTo = 0
   #leftStep = 0
 
+  /** The highest timestamp that it has given or observed. */
+  get last(): number {
+    return this.#last
+  }
+
   /** The next timestamp. It exceeds all earlier and observed ones, except those abandoned by `rewind`. */
   next(wallMs: number): number {
     let stamp = stampOf(wallMs)

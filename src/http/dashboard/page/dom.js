@@ -149,3 +149,35 @@ export function bytesText(bytes) {
         ? `${(bytes / 1e6).toFixed(1)} MB`
         : `${(bytes / 1e9).toFixed(1)} GB`
 }
+
+/**
+ * @param {string} caption
+ * @param {string[]} heads
+ * @param {(string | Node)[][]} rows
+ */
+export function table(caption, heads, rows) {
+  return el(
+    'div',
+    { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': caption },
+    el(
+      'table',
+      {},
+      el('caption', {}, caption),
+      el('thead', {}, el('tr', {}, ...heads.map((head) => el('th', { scope: 'col' }, head)))),
+      el(
+        'tbody',
+        {},
+        ...(rows.length > 0
+          ? rows.map(([first = '', ...rest]) =>
+              el(
+                'tr',
+                {},
+                el('th', { scope: 'row' }, first),
+                ...rest.map((cell) => (cell instanceof HTMLTableCellElement ? cell : el('td', {}, cell))),
+              ),
+            )
+          : [el('tr', {}, el('td', { colspan: heads.length, class: 'none' }, 'nothing yet'))]),
+      ),
+    ),
+  )
+}

@@ -1,5 +1,5 @@
 /** The status of the cluster as tables: reachability, failure margins, latencies, counters and leaders. */
-import { byId, bytesText, el, msText, show } from './dom.js'
+import { byId, bytesText, el, msText, show, table } from './dom.js'
 import { looksOf, troubleOf } from './reach.js'
 
 /**
@@ -103,38 +103,6 @@ function seen({ replicas, keyspaces, calls, groups, hintBytes, events, clockStep
     Math.round(clockStepMs),
     agoText(Object.values(equalAgoMs)),
   ]
-}
-
-/**
- * @param {string} caption
- * @param {string[]} heads
- * @param {(string | Node)[][]} rows
- */
-function table(caption, heads, rows) {
-  return el(
-    'div',
-    { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': caption },
-    el(
-      'table',
-      {},
-      el('caption', {}, caption),
-      el('thead', {}, el('tr', {}, ...heads.map((head) => el('th', { scope: 'col' }, head)))),
-      el(
-        'tbody',
-        {},
-        ...(rows.length > 0
-          ? rows.map(([first = '', ...rest]) =>
-              el(
-                'tr',
-                {},
-                el('th', { scope: 'row' }, first),
-                ...rest.map((cell) => (cell instanceof HTMLTableCellElement ? cell : el('td', {}, cell))),
-              ),
-            )
-          : [el('tr', {}, el('td', { colspan: heads.length, class: 'none' }, 'nothing yet'))]),
-      ),
-    ),
-  )
 }
 
 /** @param {readonly ReplicaView[]} replicas */

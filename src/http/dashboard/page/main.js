@@ -1,5 +1,6 @@
 /** Entry point of the page: shows the events of the cluster, and sends the user's actions to the server. */
 import { act, onRefusal, pull } from './actions.js'
+import { offerAdvice } from './advice.js'
 import { Chart } from './chart.js'
 import { SUGGESTED } from './colours.js'
 import { listen } from './connection.js'
@@ -43,6 +44,7 @@ const level = /** @type {HTMLSelectElement} */ (byId('level'))
 const steady = /** @type {HTMLInputElement} */ (byId('steady'))
 const more = /** @type {HTMLDetailsElement} */ (byId('more'))
 const showLatest = paced(showState)
+offerAdvice()
 
 /** @param {ClusterState} next */
 function showState(next) {

@@ -1,7 +1,7 @@
 /**
  * Figures as the report shows them. The text says how much is known: a share has its interval, and a percentile enough samples.
  */
-import { hasPercentile, shareInterval } from '../harness/intervals.ts'
+import { hasPercentile, shareInterval } from '../../../core/base/share-interval.ts'
 import { span } from '../report/section.ts'
 import type { CellResult, LatencySummary } from './tally.ts'
 

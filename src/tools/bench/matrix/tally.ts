@@ -1,7 +1,8 @@
 /**
  * The totals of one cell's runs, and the guarantees that broke in them, each with the first seed that shows it.
  */
-import { hasPercentile, meanInterval, medianShares, shareInterval, type Interval } from '../harness/intervals.ts'
+import { hasPercentile, shareInterval, type Interval } from '../../../core/base/share-interval.ts'
+import { meanInterval, medianShares } from '../harness/intervals.ts'
 import { LatencyRecorder } from '../harness/latency-recorder.ts'
 import type { CallerKind } from '../report/section.ts'
 import { measure, type Linearizability, type Seen } from './measure.ts'

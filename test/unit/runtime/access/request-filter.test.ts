@@ -72,6 +72,7 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   offer: NOBODY,
   'set-aside': NOBODY,
   report: READERS,
+  sample: READERS,
   collect: NOBODY,
   announce: NOBODY,
   advertise: NOBODY,

@@ -1,6 +1,7 @@
 /**
  * Messages to draw examples with: everything that machines may send, contexts and records in canonical form.
  */
+import type { Sampled, TrafficSample } from '../../../../src/core/protocol/sample-message.ts'
 import { STAGES } from '../../../../src/runtime/upgrade/member-transitions.ts'
 import type { OlderAnswer } from '../../../../src/runtime/upgrade/older-links.ts'
 import { MEMBERS_MAX, setOf } from '../../../../src/core/model/membership/member-set.ts'
@@ -328,6 +329,7 @@ type AnyAnswer =
   | Yielded
   | SetAsideReport
   | Reported
+  | Sampled
   | Announced
   | Granted
   | Refusing
@@ -365,6 +367,28 @@ const layout = fc
   )
   .chain((one) => whole.map((number) => ({ ...one, number })))
 const memberSet = fc.array(fc.nat({ max: MEMBERS_MAX - 1 })).map(setOf)
+const sampledRead = { key: fc.nat(2 ** 32 - 1), level: fc.nat(16), atMs: whole }
+const byPosition = fc.array(opt(whole), { maxLength: 3 })
+const timing = fc.record({ sentAtMs: whole, first: opt(fc.nat(30)), dotMs: whole, storedMs: byPosition })
+const trafficSample: fc.Arbitrary<TrafficSample> = fc.record({
+  layout: opt(whole),
+  fromMs: whole,
+  completeUntilMs: whole,
+  untilMs: whole,
+  readCount: whole,
+  writeCount: whole,
+  levels: fc.array(text, { maxLength: 2 }),
+  links: fc.array(opt(fc.record({ latencyMs: whole, pingMs: whole })), { maxLength: 3 }),
+  reads: fc.array(fc.record(sampledRead), { maxLength: 2 }),
+  writes: fc.array(
+    fc.record({ ...sampledRead, kind: fc.constantFrom('set', 'update', 'put'), clockMs: whole, timing: opt(timing) }),
+    { maxLength: 2 },
+  ),
+  probes: fc.array(fc.record({ key: sampledRead.key, atMs: whole, tookMs: byPosition, differs: fc.boolean() }), {
+    maxLength: 2,
+  }),
+})
+
 const keyspaceSize = fc.record({ keyspace: text, keys: whole, tombstones: whole, bytes: whole })
 const replicaState = fc.record({
   host: text,
@@ -541,6 +565,13 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   }),
   fc.record({ kind: kind('set-aside'), id: whole, action: fc.constantFrom(...SET_ASIDE_ACTIONS) }),
   fc.record({ kind: kind('report'), id: whole, topic: fc.constantFrom(...REPORT_TOPICS), keyspace: whole }),
+  fc.record({
+    kind: kind('sample'),
+    id: whole,
+    keyspace: whole,
+    spanMs: whole,
+    writesMax: fc.integer({ min: 1, max: 4_096 }),
+  }),
   fc.record({ kind: kind('agree'), id: whole, entries }),
   fc.record({ kind: kind('collect'), id: whole, entries }),
   fc.record({ kind: kind('ping'), sentAt: fc.double({ min: 0, max: 1e12, noNaN: true }) }),
@@ -746,6 +777,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
       { maxLength: 2 },
     ),
   }),
+  fc.record({ kind: kind('sampled'), id: whole, nowMs: whole, isBusy: fc.boolean(), sample: opt(trafficSample) }),
   fc.record({ kind: kind('agreed'), id: whole, heldMs: fc.array(fc.integer({ min: -1 }), { maxLength: 3 }) }),
 )
 

@@ -590,6 +590,11 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     { kind: 'offered', id: 1, isDurable: true, verdicts: ['stored', 'refused'], why: 'a' },
     '8c 000000000000f03f 01 0200 00 04 010061',
   ],
+  [
+    { kind: 'sample', id: 1, keyspace: 2, spanMs: 3, writesMax: 4 },
+    'af 000000000000f03f 0000000000000040 0000000000000840 0400',
+  ],
+  [{ kind: 'sampled', id: 1, nowMs: 2, isBusy: true, sample: undefined }, 'b0 000000000000f03f 0000000000000040 01 00'],
   [{ kind: 'report', id: 1, topic: 'large-keys', keyspace: 2 }, 'ab 000000000000f03f 03 0000000000000040'],
   [
     {

@@ -61,6 +61,7 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'offered',
   'set-aside-report',
   'reported',
+  'sampled',
   'compared',
   'differing',
   'transferred',

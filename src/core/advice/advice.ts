@@ -1,0 +1,256 @@
+/** Makes advice of the samples of a keyspace: a row for each setting, the best of them, and what the figures do not cover. */
+import { shareInterval, type Interval } from '../base/share-interval.ts'
+import { inEffect, wantedCopies } from '../model/membership/placement.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { Level } from '../model/quorum/level.ts'
+import { candidatesFor, type Candidate, type Subject } from './candidates.ts'
+import { estimate, type Estimate } from './estimate.ts'
+import { Traffic, type ProcessSample } from './traffic.ts'
+
+/**
+ * The share of reads that return a value which an acknowledged write had replaced, from 0 to 1. `never` follows from a proof that the
+ * quorums meet. Anything else is a range for the watched period.
+ */
+export type StaleShare = 'never' | { readonly low: number; readonly high: number }
+
+/** What one pair of quorums would have done to the watched calls. */
+export interface AdvisedSetting {
+  /** The read quorum, as `alterKeyspace` takes it. */
+  readonly read: Level
+  /** The write quorum, as `alterKeyspace` takes it. */
+  readonly write: Level
+  /** Whether the map has this setting now. */
+  readonly isCurrent: boolean
+  /** The time of a read. A percentile is `undefined` if there were too few calls for it, or if such a call would have failed. */
+  readonly readMs: { readonly p50: number | undefined; readonly p99: number | undefined }
+  /** The same for a write. */
+  readonly writeMs: { readonly p50: number | undefined; readonly p99: number | undefined }
+  readonly stale: StaleShare
+  /** The share of the calls that would have found no quorum, since replicas were away. */
+  readonly failedShare: number
+  /** How many of a key's replicas can fail, whichever they are, while its reads and its writes go on. */
+  readonly survives: { readonly reads: number; readonly writes: number }
+}
+
+/** Something that the figures of `Advice` do not cover. */
+export interface AdviceNote {
+  readonly code:
+    | 'cp'
+    | 'no-calls'
+    | 'few-calls'
+    | 'unknown-members'
+    | 'members-changed'
+    | 'few-copies'
+    | 'own-levels'
+    | 'copies-differ'
+    | 'sloppy'
+    | 'period'
+  /** Whole sentences for a person. */
+  readonly message: string
+}
+
+/** The result of `advise`. It has no key and no value. */
+export interface Advice {
+  readonly keyspace: string
+  /** A CP map is not watched, and has no `settings`. */
+  readonly mode: 'ap' | 'cp'
+  /** The copies that each key has now. */
+  readonly n: number
+  readonly durationMs: number
+  /** The reads that were counted. */
+  readonly reads: number
+  /** The writes that were counted. */
+  readonly writes: number
+  /** The processes that made those calls. */
+  readonly processes: readonly string[]
+  /** The current setting, followed by the others. */
+  readonly settings: readonly AdvisedSetting[]
+  /**
+   * The reads as they were, each at the level that it named. `behindMs` says how long before a stale read the write was acknowledged
+   * that the read missed, and is `undefined` if no stale read was found.
+   */
+  readonly today: {
+    readonly stale: StaleShare
+    readonly behindMs: { readonly p50: number; readonly max: number } | undefined
+  }
+  /**
+   * The fastest of `settings` that is never stale and survives a failure. The current one is preferred unless another is clearly
+   * faster. `undefined` if there is none, or if the calls were too few to tell.
+   */
+  readonly recommended: AdvisedSetting | undefined
+  /** The members whose calls are missing for some or all of the period, each with the reason. */
+  readonly unknown: Readonly<Record<string, string>>
+  readonly notes: readonly AdviceNote[]
+}
+
+/** @internal */
+export interface Watched extends Omit<Subject, 'zones'>, Pick<Advice, 'durationMs' | 'unknown'> {
+  /** For each part of the period, the samples that were taken together. */
+  readonly periods: readonly (readonly ProcessSample[])[]
+}
+
+/** With fewer reads or writes than this, the advice says so. */
+const CALLS_MIN = 100
+/** Another setting is recommended in place of a safe one only if it saves this share of the time, and this much. */
+const GAIN_SHARE_MIN = 0.15
+const GAIN_MS_MIN = 0.2
+
+/** @internal */
+export function adviceForCp({ name, n, leader }: KeyspaceDefinition): Advice {
+  const faster = leader === true ? '' : ' A map with leader: true reads under a lease, without a quorum.'
+  const message =
+    `${name} is a CP map: its calls are linearizable, so a read is never stale, and R and W do not apply. ` +
+    `A read that may be stale can pass { maxStaleMs } or { level: 'stale' }.${faster}`
+  const nothing = { durationMs: 0, reads: 0, writes: 0, processes: [], settings: [], recommended: undefined }
+  const today = { stale: 'never', behindMs: undefined } as const
+  return { keyspace: name, mode: 'cp', n, ...nothing, today, unknown: {}, notes: [{ code: 'cp', message }] }
+}
+
+/** @internal Pauses often, so that the caller can let other work run. */
+export function* adviceFor(watched: Watched): Generator<undefined, Advice> {
+  const { definition, membership, durationMs, unknown } = watched
+  const { layout, members } = membership
+  const all = watched.periods.flat().filter(({ sample }) => sample.readCount + sample.writeCount > 0)
+  const zones = new Set([...all.map(({ zone }) => zone), ...layout.now.holders.map((at) => members[at]?.zone ?? '')])
+  const candidates = candidatesFor({ ...watched, zones: [...zones] })
+  const [{ keyspaceIn: present, isAlwaysFresh }] = candidates
+  const periods: Traffic[] = []
+  for (const samples of watched.periods) {
+    if (samples.some(({ sample }) => sample.layout !== layout.number)) continue
+    periods.push(new Traffic(samples, present('').lists()))
+    yield
+  }
+  const differing = differingIn(periods)
+  const rows: Row[] = []
+  for (const candidate of candidates) {
+    const found = yield* estimate(periods, { ...candidate, present, tried: candidate.keyspaceIn })
+    rows.push({ found, setting: settingOf(candidate, found, differing) })
+  }
+  const [current] = rows as [Row]
+  const hasOwnLevels = all.some(({ sample }) => sample.levels.length > 0)
+  const asItWas = hasOwnLevels
+    ? yield* estimate(periods, { present, tried: undefined, isAlwaysFresh: false })
+    : current.found
+  const isFresh = isAlwaysFresh && all.every((process) => hasOnlyStrictLevels(process, present))
+  const { n } = inEffect(definition, layout)
+  const wanted = wantedCopies(definition, layout.now)
+  const counts = {
+    reads: all.reduce((sum, { sample }) => sum + sample.readCount, 0),
+    writes: all.reduce((sum, { sample }) => sum + sample.writeCount, 0),
+  }
+  const hasLeftOut = periods.length < watched.periods.length
+  const { judgedReads } = current.found
+  return {
+    keyspace: definition.name,
+    mode: 'ap',
+    n,
+    durationMs,
+    ...counts,
+    processes: [...new Set(all.map(({ name }) => name))].toSorted(),
+    settings: rows.map(({ setting }) => setting),
+    today: isFresh
+      ? { stale: 'never', behindMs: undefined }
+      : { stale: rangeOf(asItWas.stale, differing), behindMs: asItWas.behindMs },
+    recommended: n < wanted ? undefined : recommendedOf(rows),
+    unknown,
+    notes: notesFor(watched, { ...counts, judgedReads, hasLeftOut, hasOwnLevels, differing, n, wanted }),
+  }
+}
+
+interface Row {
+  readonly found: Estimate
+  readonly setting: AdvisedSetting
+}
+
+/** The highest likely share of reads whose key has different copies that the sampled writes do not explain; 0 if none was found. */
+function differingIn(periods: readonly Traffic[]): number {
+  const counts = periods.map((traffic) => traffic.unexplained())
+  const sum = (field: 'probes' | 'differing'): number => counts.reduce((total, one) => total + one[field], 0)
+  return sum('differing') === 0 ? 0 : shareInterval(sum('differing'), sum('probes'))[1]
+}
+
+/** Any read of a key with different copies can be stale, which the replay cannot see. */
+function rangeOf([low, high]: Interval, differing: number): StaleShare {
+  return { low, high: Math.min(1, high + differing) }
+}
+
+function settingOf(candidate: Candidate, found: Estimate, differing: number): AdvisedSetting {
+  const { read, write, isCurrent, isAlwaysFresh, survives } = candidate
+  const { readMs, writeMs, failedShare } = found
+  const stale = isAlwaysFresh ? 'never' : rangeOf(found.stale, differing)
+  return { read, write, isCurrent, readMs, writeMs, stale, failedShare, survives }
+}
+
+/** Whether the levels that its calls have named all meet the keyspace's quorums, and so each other, if only one side names any. */
+function hasOnlyStrictLevels({ zone, sample }: ProcessSample, present: Candidate['keyspaceIn']): boolean {
+  const keyspace = present(zone)
+  const isSafe = (side: 'readChoice' | 'writeChoice', calls: readonly { readonly level: number }[]): boolean =>
+    [...new Set(calls.map(({ level }) => sample.levels[level - 1]))].every((level) =>
+      keyspace.coveringLists().every((list) => {
+        const [own, usual] = [keyspace[side](list, level), keyspace[side](list, undefined)]
+        // A write that names a level has to be as strong as the usual one, since reads may name a level too.
+        return own.strict && (side === 'readChoice' || own.level === usual.level || own.quorum.spare(-1 >>> 1) === 0)
+      }),
+    )
+  return isSafe('readChoice', sample.reads) && isSafe('writeChoice', sample.writes)
+}
+
+function recommendedOf(rows: readonly Row[]): AdvisedSetting | undefined {
+  const safe = rows.filter(({ setting: { stale, survives } }) => {
+    return stale === 'never' && survives.reads > 0 && survives.writes > 0
+  })
+  const fewestFailed = Math.min(...safe.map(({ found }) => found.failedShare))
+  const [fastest] = safe
+    .filter(({ found }) => found.failedShare <= fewestFailed)
+    .toSorted((a, b) => a.found.meanMs - b.found.meanMs)
+  if (fastest === undefined || safe.length === 1) return fastest?.setting
+  const { readMs, writeMs, meanMs } = fastest.found
+  if (readMs.p50 === undefined && writeMs.p50 === undefined) return undefined
+  const current = safe.find(({ setting, found }) => setting.isCurrent && found.failedShare <= fewestFailed)
+  const gainMs = (current?.found.meanMs ?? Infinity) - meanMs
+  return (gainMs > Math.max(GAIN_MS_MIN, GAIN_SHARE_MIN * meanMs) ? fastest : current)?.setting
+}
+
+interface Findings extends Pick<Advice, 'reads' | 'writes' | 'n'> {
+  readonly judgedReads: number
+  readonly hasLeftOut: boolean
+  readonly hasOwnLevels: boolean
+  readonly differing: number
+  readonly wanted: number
+}
+
+function notesFor({ definition, unknown }: Watched, findings: Findings): AdviceNote[] {
+  const { reads, writes, judgedReads, hasLeftOut, hasOwnLevels, differing, n, wanted } = findings
+  const missing = Object.entries(unknown).map(([name, why]) => `${name} ${why}`)
+  const hasCalls = reads + writes > 0
+  const notes: Readonly<Record<Exclude<AdviceNote['code'], 'cp'>, string | false>> = {
+    'no-calls':
+      !hasCalls &&
+      'No call was seen. The calls of a client are seen only if that client calls store.advise() itself, and scans are not watched.',
+    'few-calls':
+      hasCalls &&
+      Math.min(judgedReads, writes) < CALLS_MIN &&
+      `Too few calls for a firm answer (reads that could be judged: ${judgedReads}, writes: ${writes}). Watch for longer, or at a busier time.`,
+    'unknown-members':
+      missing.length > 0 &&
+      `The calls of some members are missing, so more reads may be stale than shown: ${missing.join('; ')}.`,
+    'members-changed':
+      hasLeftOut && 'The members changed during the period. The figures come only from calls after the change.',
+    'few-copies':
+      n < wanted &&
+      `Each key has ${n} of its ${wanted} copies, and the table holds only until it has more. Ask again then, before you change the quorums.`,
+    'own-levels':
+      hasOwnLevels &&
+      'Some calls name a level of their own, which they would keep after a change. The table shows them as if they named none.',
+    'copies-differ':
+      differing > 0 &&
+      'Some copies differed although no watched write was under way: a replica is behind, or a process writes that was not watched. The ranges allow for that.',
+    sloppy:
+      definition.sloppy === true &&
+      'The map is sloppy, so no setting is always fresh. The table does not count what fallback replicas add while a replica is away.',
+    period:
+      hasCalls &&
+      'These figures describe this period. In a partition, reads at a setting that is not marked "never" can be arbitrarily stale.',
+  }
+  return Object.entries(notes).flatMap(([code, message]) => (message ? [{ code, message } as AdviceNote] : []))
+}

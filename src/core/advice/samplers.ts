@@ -1,0 +1,72 @@
+/**
+ * The samples that this process is taking, by the id of their request. The coordinator tells it of calls and answers only while
+ * there is one.
+ */
+import type { ToCoordinator } from '../protocol/message.ts'
+import { PROBE_IDS } from '../protocol/request-ids.ts'
+import type { Sampled, SampleRequest } from '../protocol/sample-message.ts'
+import type { Now, Step } from '../protocol/step.ts'
+import type { Call } from '../requests/coordinator-calls.ts'
+import { Sampler, type SamplerHost, type SharedWrite } from './sampler.ts'
+
+/** A process that asks for advice has two at a time, while it waits for the last answers of the earlier one. */
+const SAMPLERS_MAX = 8
+/** A sample is given up if its request is not repeated for this long. */
+const UNASKED_MS_MAX = 10_000
+
+export class Samplers {
+  /** Whether any sample is being taken. */
+  isActive = false
+  readonly #host: SamplerHost
+  readonly #running = new Map<number, { readonly sampler: Sampler; askedAtMs: number }>()
+  #probes = 0
+
+  constructor(host: Omit<SamplerHost, 'nextProbeId'>) {
+    this.#host = { ...host, nextProbeId: () => PROBE_IDS + this.#probes++ }
+  }
+
+  /** Starts a sample, or answers with it once it is complete. The rights of the request hold only for the keyspace that it names. */
+  answer(request: SampleRequest, { monoMs: nowMs }: Now): Sampled {
+    const { id, keyspace } = request
+    const known = this.#running.get(id)
+    if (known === undefined ? this.#running.size >= SAMPLERS_MAX : known.sampler.keyspace !== keyspace)
+      return { kind: 'sampled', id, nowMs, isBusy: true, sample: undefined }
+    const sampler = known?.sampler ?? new Sampler(request, this.#host, nowMs)
+    const sample = sampler.result(nowMs)
+    if (sample === undefined) this.#running.set(id, { sampler, askedAtMs: nowMs })
+    else this.#running.delete(id)
+    this.isActive = this.#running.size > 0
+    return { kind: 'sampled', id, nowMs, isBusy: false, sample }
+  }
+
+  began(call: Call, id: number, now: Now, step: Step): void {
+    if (call.kind !== 'get' && call.kind !== 'put') return
+    for (const { sampler } of this.#running.values()) {
+      if (sampler.keyspace !== call.keyspace.records) continue
+      if (call.kind === 'get') sampler.read(call, now, step)
+      else sampler.write(call, id, now)
+    }
+  }
+
+  shared(write: SharedWrite, now: Now): void {
+    for (const { sampler } of this.#running.values())
+      if (sampler.keyspace === write.keyspace.records) sampler.shared(write, now)
+  }
+
+  renamed(ids: { readonly from: number; readonly to: number }): void {
+    for (const { sampler } of this.#running.values()) sampler.renamed(ids)
+  }
+
+  answered(answer: ToCoordinator, from: number, { monoMs }: Now): void {
+    const { kind } = answer
+    if (kind !== 'written' && kind !== 'assigned' && kind !== 'read-answer' && kind !== 'refused') return
+    const count = answer.kind === 'written' ? (answer.count ?? 1) : 1
+    for (const { sampler } of this.#running.values())
+      for (let index = 0; index < count; index++) sampler.answered(answer, answer.id + index, from, monoMs)
+  }
+
+  tick({ monoMs }: Now): void {
+    for (const [id, { askedAtMs }] of this.#running) if (monoMs - askedAtMs > UNASKED_MS_MAX) this.#running.delete(id)
+    this.isActive = this.#running.size > 0
+  }
+}

@@ -1,0 +1,215 @@
+/**
+ * Joins the samples that several processes have taken at the same time: their calls by key, on one clock, and their links.
+ */
+import { partitionIn } from '../model/hash-tree/hash-tree.ts'
+import type { PreferenceList } from '../model/membership/placement.ts'
+import type { Probe, SampledRead, SampledWrite, TrafficSample, WriteTiming } from '../protocol/sample-message.ts'
+
+/** The sample of one process, as the process that asked for it has received it. */
+export interface ProcessSample {
+  readonly name: string
+  readonly zone: string
+  /** The index of the replica in that process, or -1. */
+  readonly local: number
+  /** How far its monotonic clock is ahead, and by how much that can be wrong: half of the shortest round trip. */
+  readonly aheadMs: number
+  readonly errorMs: number
+  readonly sample: TrafficSample
+}
+
+export interface Read {
+  readonly kind: 'read'
+  readonly caller: Caller
+  readonly atMs: number
+  readonly level: string | undefined
+}
+
+export interface Write extends Omit<Read, 'kind'>, Pick<SampledWrite, 'kind' | 'clockMs'> {
+  /** Its own, or that of the nearest write of the same key and process. */
+  readonly timing: WriteTiming
+}
+
+export interface KeyTraffic {
+  readonly list: PreferenceList
+  readonly calls: (Read | Write)[]
+}
+
+/** Copies that differ are explained by a write within so many times the lag, plus this time. */
+const EXPLAINED_LAGS = 4
+const EXPLAINED_MS = 100
+
+/** A process that has made calls. */
+export class Caller {
+  readonly process: ProcessSample
+  /** Its place among the callers. */
+  readonly index: number
+  /** For how many calls each one in the sample stands. */
+  readonly readWeight: number
+  readonly writeWeight: number
+  /** By member: the round trips of the probes, in their order. */
+  readonly #roundTrips: number[][] = []
+  /** The part of each that the request has spent on its way. */
+  readonly #ways: number[][] = []
+  /** By member: the median time from sending a record until it is stored. */
+  readonly #storeMs: number[]
+  readonly #orders = new Map<readonly number[], readonly number[]>()
+
+  /** @param isQuiet whether no write of its key was under way, for whose flush a probe could have waited */
+  constructor(
+    process: ProcessSample,
+    index: number,
+    lists: readonly PreferenceList[],
+    isQuiet: (probe: Probe) => boolean,
+  ) {
+    const { readCount, writeCount, reads, writes, probes } = process.sample
+    const stores: number[][] = []
+    const note = (all: number[][], key: number, position: number, ms: number): void => {
+      const member = listOf(key, lists).replicas[position]
+      if (member !== undefined) (all[member] ??= []).push(ms)
+    }
+    const quietMs = process.sample.links.map((link) => link?.pingMs ?? Infinity)
+    for (const probe of probes) {
+      const { key, tookMs } = probe
+      const wasQuiet = isQuiet(probe)
+      listOf(key, lists).replicas.forEach((member, position) => {
+        const ms = tookMs[position]
+        if (ms === undefined) return
+        if (wasQuiet) quietMs[member] = ms
+        note(this.#roundTrips, key, position, ms)
+        note(this.#ways, key, position, Math.min(ms, quietMs[member] ?? ms) / 2)
+      })
+    }
+    for (const { key, timing } of writes) {
+      timing?.storedMs.forEach((ms, at) => void (ms !== undefined && note(stores, key, at, legMs(timing, at))))
+    }
+    this.process = process
+    this.index = index
+    this.readWeight = readCount / Math.max(1, reads.length)
+    this.writeWeight = writeCount / Math.max(1, writes.length)
+    this.#storeMs = stores.map((times) => percentile(times, 0.5))
+  }
+
+  /** The positions that it reaches, in the order in which its reads choose them. */
+  orderIn({ replicas }: PreferenceList): readonly number[] {
+    const known = this.#orders.get(replicas)
+    if (known !== undefined) return known
+    const msTo = (position: number): number =>
+      this.process.sample.links[replicas[position] as number]?.latencyMs ?? Infinity
+    const order = [...replicas.keys()].filter((at) => msTo(at) < Infinity).toSorted((a, b) => msTo(a) - msTo(b))
+    this.#orders.set(replicas, order)
+    return order
+  }
+
+  /** @param draw from 0 up to 1. The same number gives round trips of about the same moment for all members. */
+  roundTripMs(member: number, draw: number): number {
+    const times = this.#roundTrips[member]
+    return times?.[Math.floor(draw * times.length)] ?? this.process.sample.links[member]?.pingMs ?? 0
+  }
+
+  /** The part of that round trip until the request is there. */
+  wayMs(member: number, draw: number): number {
+    const times = this.#ways[member]
+    return times?.[Math.floor(draw * times.length)] ?? this.roundTripMs(member, draw) / 2
+  }
+
+  storeMs(member: number): number {
+    return this.#storeMs[member] ?? this.roundTripMs(member, 0)
+  }
+}
+
+export class Traffic {
+  readonly callers: readonly Caller[]
+  readonly keys: ReadonlyMap<number, KeyTraffic>
+  /** The time within which nearly all writes were on all the replicas that have answered. */
+  readonly lagMs: number
+  /** Only a read in this period can be judged, since the samples have all writes that may be under way then. */
+  readonly judgedFromMs: number
+  readonly judgedUntilMs: number
+  /** By key: when its writes were called. */
+  readonly #writtenAtMs = new Map<number, number[]>()
+
+  /** @param lists by partition, in the layout of the samples */
+  constructor(samples: readonly ProcessSample[], lists: readonly PreferenceList[]) {
+    const calling = samples.filter(({ sample }) => sample.readCount + sample.writeCount > 0)
+    const writing = calling.filter(({ sample }) => sample.writeCount > 0)
+    const keys = new Map<number, KeyTraffic>()
+    const callsOf = (key: number): KeyTraffic['calls'] => {
+      if (!keys.has(key)) keys.set(key, { list: listOf(key, lists), calls: [] })
+      return (keys.get(key) as KeyTraffic).calls
+    }
+    const slowest: number[] = []
+    for (const { sample, aheadMs } of writing) {
+      for (const { key, atMs, timing } of sample.writes) {
+        if (!this.#writtenAtMs.has(key)) this.#writtenAtMs.set(key, [])
+        this.#writtenAtMs.get(key)?.push(atMs - aheadMs)
+        if (timing !== undefined) slowest.push(Math.max(...timing.storedMs.map((ms) => ms ?? 0)))
+      }
+    }
+    const lagMs = (this.lagMs = percentile(slowest, 0.99))
+    this.callers = calling.map((process, index) => {
+      const isQuiet = ({ key, atMs }: Probe): boolean => !this.#hasWriteNear(key, atMs - process.aheadMs, lagMs)
+      return new Caller(process, index, lists, isQuiet)
+    })
+    for (const caller of this.callers) {
+      for (const read of caller.process.sample.reads) callsOf(read.key).push({ kind: 'read', ...callOf(read, caller) })
+      for (const [key, write] of writesOf(caller)) callsOf(key).push(write)
+    }
+    this.keys = keys
+    this.judgedFromMs = this.lagMs + Math.max(...writing.map((one) => one.sample.fromMs - one.aheadMs + one.errorMs))
+    this.judgedUntilMs = Math.min(...writing.map((one) => one.sample.completeUntilMs - one.aheadMs - one.errorMs))
+  }
+
+  /**
+   * Counts the probes, and those that found different copies although no sampled write was under way. A replica has missed an
+   * earlier write then, or a process writes that took no sample.
+   */
+  unexplained(): { readonly probes: number; readonly differing: number } {
+    const nearMs = EXPLAINED_LAGS * this.lagMs + EXPLAINED_MS
+    let [probes, differing] = [0, 0]
+    for (const { process } of this.callers) {
+      for (const probe of process.sample.probes) {
+        const atMs = probe.atMs - process.aheadMs
+        if (atMs < this.judgedFromMs + nearMs || atMs > this.judgedUntilMs - nearMs) continue
+        probes++
+        if (probe.differs && !this.#hasWriteNear(probe.key, atMs, nearMs)) differing++
+      }
+    }
+    return { probes, differing }
+  }
+
+  #hasWriteNear(key: number, atMs: number, nearMs: number): boolean {
+    return this.#writtenAtMs.get(key)?.some((writtenAtMs) => Math.abs(writtenAtMs - atMs) < nearMs) === true
+  }
+}
+
+/** The time from the request to a replica until it has stored the write. */
+export function legMs({ first, dotMs, storedMs }: WriteTiming, position: number): number {
+  return Math.max(0, (storedMs[position] ?? Infinity) - (position === first ? 0 : dotMs))
+}
+
+function listOf(key: number, lists: readonly PreferenceList[]): PreferenceList {
+  return lists[partitionIn(key)] as PreferenceList
+}
+
+function callOf({ atMs, level }: SampledRead, caller: Caller): Omit<Read, 'kind'> {
+  return { caller, atMs: atMs - caller.process.aheadMs, level: caller.process.sample.levels[level - 1] }
+}
+
+/** With their keys. A write that no replica has answered borrows a timing, and is left out if its key has none. */
+function* writesOf(caller: Caller): Generator<readonly [number, Write]> {
+  const { writes } = caller.process.sample
+  const isAnswered = (timing: WriteTiming | undefined): timing is WriteTiming =>
+    timing?.storedMs.some((ms) => ms !== undefined) === true
+  const latest = new Map<number, WriteTiming>()
+  for (const { key, timing } of writes) if (isAnswered(timing) && !latest.has(key)) latest.set(key, timing)
+  for (const write of writes) {
+    const { key, kind, clockMs } = write
+    if (isAnswered(write.timing)) latest.set(key, write.timing)
+    const timing = latest.get(key)
+    if (timing !== undefined) yield [key, { kind, clockMs, timing, ...callOf(write, caller) }]
+  }
+}
+
+function percentile(values: readonly number[], share: number): number {
+  return values.toSorted((a, b) => a - b)[Math.floor(share * values.length)] ?? 0
+}
