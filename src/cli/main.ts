@@ -71,11 +71,11 @@ async function run(args: readonly string[], output: Output): Promise<void> {
   }
 }
 
-async function takesOperation(args: readonly string[]): Promise<boolean> {
+async function takes(args: readonly string[], option: string): Promise<boolean> {
   const [name = ''] = wordsOf(args)
   // The failure that is being reported may be that it cannot be loaded.
   const command = await COMMANDS.get(name)?.().catch(() => undefined)
-  return command?.options['operation'] !== undefined
+  return command?.options[option] !== undefined
 }
 
 async function main(): Promise<void> {
@@ -91,7 +91,8 @@ async function main(): Promise<void> {
   try {
     await run(args, output)
   } catch (error) {
-    const failure = failureOf(error, { onTerminal: stderr.isTTY, takesOperation: await takesOperation(args) })
+    const [takesOperation, takesLevel] = await Promise.all([takes(args, 'operation'), takes(args, 'level')])
+    const failure = failureOf(error, { onTerminal: stderr.isTTY, takesOperation, takesLevel })
     if (json) output.print(failure.data, '')
     output.fail(failure.line)
     process.exitCode = failure.exitCode

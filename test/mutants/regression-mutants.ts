@@ -397,8 +397,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'first-incarnation-asks-again',
     file: 'core/recovery/recovery.ts',
-    before: 'return isFirst || this.isRecorded ||',
-    after: 'return this.isRecorded ||',
+    before: 'if (isFirst || this.isRecorded) return true',
+    after: 'if (this.isRecorded) return true',
     breaks: 'a first incarnation that all have confirmed waits for no dead member',
     tests: ['stories/members/members.test.ts'],
   },

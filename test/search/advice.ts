@@ -19,15 +19,13 @@ export async function askForAdvice(site: Site, calls: Calls, callers: () => read
     const [caller, map] = [callers()[turn % callers().length], maps[turn % maps.length]]
     if (caller === undefined || map === undefined) return
     const [name, options] = map
+    const judge = (advice: Advice): void => {
+      const what = flawOf(advice, options)
+      if (what !== undefined) site.report({ kind: 'seen/advice', what: `the advice on ${name} ${what}` })
+    }
     const asking = caller.machine
       .run(() => caller.store.advise(name, { durationMs: DURATION_MS }))
-      .then(
-        (advice) => {
-          const what = flawOf(advice, options)
-          if (what !== undefined) site.report({ kind: 'seen/advice', what: `the advice on ${name} ${what}` })
-        },
-        (error: unknown) => calls.codeOf(error),
-      )
+      .then(judge, (error: unknown) => calls.codeOf(error))
     // The process may be killed.
     await Promise.race([asking, sleep(ENDS_WITHIN_MS)])
   }

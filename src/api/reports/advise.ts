@@ -5,6 +5,7 @@
  * misses only some parts. The answers carry the member's clock, and the quickest one tells best how far that is ahead (as in NTP).
  */
 import { adviceFor, adviceForCp, type Advice } from '../../core/advice/advice.ts'
+import { UNASKED_MS_MAX } from '../../core/advice/samplers.ts'
 import type { ProcessSample } from '../../core/advice/traffic.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
@@ -35,7 +36,7 @@ const PART_MS_MIN = 2_500
 const PART_WRITES = 8_192
 const PROCESS_WRITES_MIN = 256
 /** What a write, a read and their share of the probes take in a message at most: once, and for each copy. */
-const WRITE_BYTES = { once: 64, perCopy: 10 } as const
+const WRITE_BYTES = { once: 84, perCopy: 10 } as const
 const ASK_MS = { min: 20, max: 250 } as const
 /** The replays let the application run after this time. */
 const COMPUTE_MS = 2
@@ -66,7 +67,16 @@ export async function advise(
   if (definition === undefined || definitionFingerprint(definition) !== definitionFingerprint(first))
     throw new QuorateError('QUORATE_KEYSPACE_DROPPED', `${first.name} was dropped while its calls were watched`)
   const { unknown } = watch
-  const steps = adviceFor({ definition, membership: { ...membership }, isFleet, durationMs, periods, unknown })
+  const isAltered = definition.revised?.number !== first.revised?.number
+  const steps = adviceFor({
+    definition,
+    membership: { ...membership },
+    isFleet,
+    isAltered,
+    durationMs,
+    periods,
+    unknown,
+  })
   for (;;) {
     for (const untilMs = engine.system.monotonicMs() + COMPUTE_MS; engine.system.monotonicMs() < untilMs;) {
       const step = steps.next()
@@ -83,6 +93,8 @@ class Watch {
   readonly #definition: KeyspaceDefinition
   readonly #signal: AbortSignal | undefined
   readonly #beganAtMs: number
+  /** Once it is set, all parts end with it. */
+  #overslept: QuorateError | undefined
 
   constructor(asker: Asker, definition: KeyspaceDefinition, signal: AbortSignal | undefined) {
     this.#asker = asker
@@ -128,10 +140,11 @@ class Watch {
     let firstMs: number | undefined
     for (;;) {
       reports.checkOpen(this.#signal)
+      if (member !== undefined && !(await this.#reaches(member))) return SILENT
       const askedAtMs = this.#nowMs
-      if (member !== undefined && !peers.usable(member, askedAtMs)) return SILENT
       if (member !== undefined && !peers.supports(member, 'samples')) return 'runs an older release'
       const answer = await this.#ask(member, { ...request, spanMs: Math.max(0, endsAtMs - askedAtMs) })
+      this.#checkAwake(askedAtMs)
       if (answer === undefined) return SILENT
       if (answer.isBusy) return 'is being watched by too many others'
       const errorMs = (this.#nowMs - askedAtMs) / 2
@@ -141,6 +154,21 @@ class Watch {
       if (sample !== undefined) return sample.fromMs === firstMs ? { sample, ...clock } : 'has lost its sample'
       await this.#pause(Math.max(ASK_MS.min, endsAtMs - this.#nowMs))
     }
+  }
+
+  /** A link that has just broken gets the time of an answer to come back. */
+  async #reaches(member: number): Promise<boolean> {
+    const { peers } = this.#asker
+    const untilMs = this.#nowMs + silentMsOf(peers.latencyMs(member))
+    while (!peers.usable(member, this.#nowMs) && this.#nowMs < untilMs) await this.#pause(ASK_MS.min)
+    return peers.usable(member, this.#nowMs)
+  }
+
+  /** The members give their samples up if this process stands still for too long, which is no fault of theirs. */
+  #checkAwake(sinceMs: number): void {
+    if (this.#overslept === undefined && this.#nowMs - sinceMs < UNASKED_MS_MAX) return
+    const message = `this process was paused while it watched ${this.#definition.name}, and the samples have expired: ask again`
+    throw (this.#overslept ??= new QuorateError('QUORATE_TIMEOUT', message, { retry: 'safe' }))
   }
 
   #ask(member: number | undefined, request: SampleRequest): Promise<Sampled | undefined> {
@@ -157,7 +185,9 @@ class Watch {
   }
 
   async #pause(ms: number): Promise<void> {
+    const sinceMs = this.#nowMs
     await sleep(Math.min(ASK_MS.max, ms))
     this.#asker.reports.checkOpen(this.#signal)
+    this.#checkAwake(sinceMs)
   }
 }

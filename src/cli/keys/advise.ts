@@ -17,11 +17,11 @@ export const adviseCommand: Command = {
     duration: { value: 'SECONDS', help: `how long to watch; ${ADVICE_MS.usual / 1_000} by default` },
     ...CLIENT_OPTIONS,
   },
-  notes: `Each row has the time of a read and of a write (the median and the 99th percentile), the share of reads that would return an old
-value, and how many replicas of a key can fail while reads and writes go on. "never" is proved, and any other share is a range for the
-watched period. A dash stands for a time for which there were too few calls, or at which calls would have failed.
+  notes: `Each row has the time of a read and of a write (the median and the 99th percentile), the share of reads that would
+return an old value, and how many replicas of a key can fail while reads and writes go on. "never" is proved, and any other
+share is a range for the watched period. A dash stands for a time with too few calls, or at which calls would have failed.
 
-The command only watches: it writes no key and changes no setting. It sees the calls that the members make, and not those of clients.
+The command only watches: it writes no key and changes no setting. It sees the calls of the members, and not those of clients.
 A client with restricted rights has to be allowed to read every key of the map.
 ${CLIENT_NOTES}`,
   examples: ['quorate advise carts', 'quorate advise carts --discover shop:7101 --duration 300 --json'],
@@ -33,7 +33,9 @@ ${CLIENT_NOTES}`,
       const beganAtMs = performance.now()
       const progress = (): string => {
         const watched = Math.floor((performance.now() - beganAtMs) / 1_000)
-        return watched < seconds ? `watched for ${watched} of ${seconds} s` : 'replaying the calls with each setting'
+        return watched < seconds
+          ? `watched for ${watched} of ${seconds} s`
+          : 'waiting for the last answers, and replaying the calls'
       }
       return withProgress(output, progress, client.advise(input.positional(0), { durationMs: 1_000 * seconds }))
     })
@@ -90,14 +92,16 @@ function todayOf({ today: { stale, behindMs }, reads }: Advice): string[] {
   return [`Stale reads today: ${staleText(stale)}${by ?? ''}.`]
 }
 
-function choicesOf({ keyspace, recommended, settings, reads }: Advice): string[] {
+function choicesOf({ keyspace, recommended, settings, reads, unknown }: Advice): string[] {
   const current = settings.find(({ isCurrent }) => isCurrent)
   const lines: string[] = []
   if (recommended !== undefined) {
     const alter = `quorate alter ${quoted(keyspace)} --read ${quoted(recommended.read)} --write ${quoted(recommended.write)}`
-    const choice = recommended.isCurrent ? 'what you have.' : `${nameOf(recommended)}. To change to it: ${alter}`
+    const when = Object.keys(unknown).length === 0 ? '' : ' once all replicas are there'
+    const choice = recommended.isCurrent ? 'what you have.' : `${nameOf(recommended)}. To change to it${when}: ${alter}`
     lines.push(`Fastest that is always fresh and survives a failure: ${choice}`)
-  }
+  } else if (!settings.some(({ stale, survives }) => stale === 'never' && survives.reads > 0 && survives.writes > 0))
+    lines.push('No setting of this map is always fresh and also survives a failure.')
   const weak = settings.find(({ read, write }) => read === 1 && write === current?.write)
   if (reads > 0 && weak !== undefined && weak !== current && weak.stale !== 'never') {
     const handle = /^[a-z_]\w*$/i.test(keyspace) ? keyspace : 'map'

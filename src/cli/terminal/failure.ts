@@ -36,9 +36,12 @@ interface Setting {
   readonly onTerminal: boolean
   /** Whether the command has `--operation`. Writing commands without it are safe to repeat. */
   readonly takesOperation: boolean
+  /** Whether the command has `--level`. False by default. */
+  readonly takesLevel?: boolean
 }
 
-export function failureOf(error: unknown, { onTerminal, takesOperation }: Setting): Failure {
+export function failureOf(error: unknown, setting: Setting): Failure {
+  const { onTerminal, takesOperation } = setting
   if (error instanceof UsageError) {
     const { message } = error
     const line = onTerminal ? message : withoutMark(message)
@@ -49,7 +52,7 @@ export function failureOf(error: unknown, { onTerminal, takesOperation }: Settin
     return { exitCode: EXIT_FAILED, line: message, data: result }
   }
   if (error instanceof QuorateError) {
-    const line = oneLine(`${error.code}: ${sentence(error.message)}${nextStep(error, takesOperation)}`)
+    const line = oneLine(`${error.code}: ${sentence(error.message)}${nextStep(error, setting)}`)
     return {
       exitCode: EXIT_FAILED,
       line,
@@ -63,13 +66,16 @@ export function failureOf(error: unknown, { onTerminal, takesOperation }: Settin
 }
 
 /** The outcome of a call and the next step, unless the message already has them. */
-function nextStep({ code, outcome, retry, operation, required }: QuorateError, takesOperation: boolean): string {
+function nextStep(
+  { code, outcome, retry, operation, required }: QuorateError,
+  { takesOperation, takesLevel = false }: Setting,
+): string {
   if (required === undefined) return ''
   const again = retry === 'no' ? '' : howToRepeat(takesOperation ? operation : undefined)
   if (outcome === 'unknown') return ` The write may have happened.${again}`
   if (outcome === 'below-level') return ` Some replicas have stored the write, and it may spread to the others.${again}`
   if (code === 'QUORATE_UNAVAILABLE')
-    return required > 1 ? ' See quorate status, or try a lower --level.' : ' See quorate status.'
+    return required > 1 && takesLevel ? ' See quorate status, or try a lower --level.' : ' See quorate status.'
   return retry === 'safe' ? ' Try again.' : ''
 }
 

@@ -3,6 +3,8 @@ import { shareInterval, type Interval } from '../base/share-interval.ts'
 import { inEffect, wantedCopies } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Level } from '../model/quorum/level.ts'
+import type { SampledRead } from '../protocol/sample-message.ts'
+import type { Choice } from '../requests/keyspace.ts'
 import { candidatesFor, type Candidate, type Subject } from './candidates.ts'
 import { estimate, type Estimate } from './estimate.ts'
 import { Traffic, type ProcessSample } from './traffic.ts'
@@ -26,9 +28,9 @@ export interface AdvisedSetting {
   /** The same for a write. */
   readonly writeMs: { readonly p50: number | undefined; readonly p99: number | undefined }
   readonly stale: StaleShare
-  /** The share of the calls that would have found no quorum, since replicas were away. */
+  /** The share of the calls that would have failed, since replicas were away or too slow for the calls' timeouts. */
   readonly failedShare: number
-  /** How many of a key's replicas can fail, whichever they are, while its reads and its writes go on. */
+  /** How many of a key's replicas can fail, whichever they are, while its reads and its writes go on. An `update` needs both. */
   readonly survives: { readonly reads: number; readonly writes: number }
 }
 
@@ -38,8 +40,11 @@ export interface AdviceNote {
     | 'cp'
     | 'no-calls'
     | 'few-calls'
+    | 'failed-calls'
     | 'unknown-members'
     | 'members-changed'
+    | 'setting-changed'
+    | 'bounded-reads'
     | 'few-copies'
     | 'own-levels'
     | 'copies-differ'
@@ -61,13 +66,16 @@ export interface Advice {
   readonly reads: number
   /** The writes that were counted. */
   readonly writes: number
+  /** How many of those calls have failed. */
+  readonly failed: number
   /** The processes that made those calls. */
   readonly processes: readonly string[]
   /** The current setting, followed by the others. */
   readonly settings: readonly AdvisedSetting[]
   /**
    * The reads as they were, each at the level that it named. `behindMs` says how long before a stale read the write was acknowledged
-   * that the read missed, and is `undefined` if no stale read was found.
+   * that the read missed, and is `undefined` if no stale read was found. The range is 0 to 1 if the setting has changed meanwhile, or if
+   * some reads had a `maxStaleMs`.
    */
   readonly today: {
     readonly stale: StaleShare
@@ -75,7 +83,7 @@ export interface Advice {
   }
   /**
    * The fastest of `settings` that is never stale and survives a failure. The current one is preferred unless another is clearly
-   * faster. `undefined` if there is none, or if the calls were too few to tell.
+   * faster. `undefined` if there is none, if calls would have failed with it, or if the calls were too few to tell.
    */
   readonly recommended: AdvisedSetting | undefined
   /** The members whose calls are missing for some or all of the period, each with the reason. */
@@ -87,6 +95,8 @@ export interface Advice {
 export interface Watched extends Omit<Subject, 'zones'>, Pick<Advice, 'durationMs' | 'unknown'> {
   /** For each part of the period, the samples that were taken together. */
   readonly periods: readonly (readonly ProcessSample[])[]
+  /** Whether the options of the keyspace were changed during the period. */
+  readonly isAltered: boolean
 }
 
 /** With fewer reads or writes than this, the advice says so. */
@@ -94,6 +104,8 @@ const CALLS_MIN = 100
 /** Another setting is recommended in place of a safe one only if it saves this share of the time, and this much. */
 const GAIN_SHARE_MIN = 0.15
 const GAIN_MS_MIN = 0.2
+/** A setting is not recommended if a larger share of the calls would have failed. */
+const FAILED_SHARE_MAX = 0.01
 
 /** @internal */
 export function adviceForCp({ name, n, leader }: KeyspaceDefinition): Advice {
@@ -101,7 +113,7 @@ export function adviceForCp({ name, n, leader }: KeyspaceDefinition): Advice {
   const message =
     `${name} is a CP map: its calls are linearizable, so a read is never stale, and R and W do not apply. ` +
     `A read that may be stale can pass { maxStaleMs } or { level: 'stale' }.${faster}`
-  const nothing = { durationMs: 0, reads: 0, writes: 0, processes: [], settings: [], recommended: undefined }
+  const nothing = { durationMs: 0, reads: 0, writes: 0, failed: 0, processes: [], settings: [], recommended: undefined }
   const today = { stale: 'never', behindMs: undefined } as const
   return { keyspace: name, mode: 'cp', n, ...nothing, today, unknown: {}, notes: [{ code: 'cp', message }] }
 }
@@ -113,7 +125,7 @@ export function* adviceFor(watched: Watched): Generator<undefined, Advice> {
   const all = watched.periods.flat().filter(({ sample }) => sample.readCount + sample.writeCount > 0)
   const zones = new Set([...all.map(({ zone }) => zone), ...layout.now.holders.map((at) => members[at]?.zone ?? '')])
   const candidates = candidatesFor({ ...watched, zones: [...zones] })
-  const [{ keyspaceIn: present, isAlwaysFresh }] = candidates
+  const [{ keyspaceIn: present }] = candidates
   const periods: Traffic[] = []
   for (const samples of watched.periods) {
     if (samples.some(({ sample }) => sample.layout !== layout.number)) continue
@@ -128,15 +140,15 @@ export function* adviceFor(watched: Watched): Generator<undefined, Advice> {
   }
   const [current] = rows as [Row]
   const hasOwnLevels = all.some(({ sample }) => sample.levels.length > 0)
-  const asItWas = hasOwnLevels
-    ? yield* estimate(periods, { present, tried: undefined, isAlwaysFresh: false })
-    : current.found
-  const isFresh = isAlwaysFresh && all.every((process) => hasOnlyStrictLevels(process, present))
+  const hasBoundedReads = all.some(({ sample }) => sample.hasBoundedReads)
+  const today =
+    watched.isAltered || hasBoundedReads ? UNKNOWN_TODAY : yield* todayOf(candidates[0], { all, periods, differing })
   const { n } = inEffect(definition, layout)
   const wanted = wantedCopies(definition, layout.now)
   const counts = {
     reads: all.reduce((sum, { sample }) => sum + sample.readCount, 0),
     writes: all.reduce((sum, { sample }) => sum + sample.writeCount, 0),
+    failed: all.reduce((sum, { sample }) => sum + sample.failedCount, 0),
   }
   const hasLeftOut = periods.length < watched.periods.length
   const { judgedReads } = current.found
@@ -148,13 +160,33 @@ export function* adviceFor(watched: Watched): Generator<undefined, Advice> {
     ...counts,
     processes: [...new Set(all.map(({ name }) => name))].toSorted(),
     settings: rows.map(({ setting }) => setting),
-    today: isFresh
-      ? { stale: 'never', behindMs: undefined }
-      : { stale: rangeOf(asItWas.stale, differing), behindMs: asItWas.behindMs },
-    recommended: n < wanted ? undefined : recommendedOf(rows),
+    today,
+    recommended: n < wanted || counts.reads + counts.writes < CALLS_MIN ? undefined : recommendedOf(rows),
     unknown,
-    notes: notesFor(watched, { ...counts, judgedReads, hasLeftOut, hasOwnLevels, differing, n, wanted }),
+    notes: notesFor(watched, {
+      ...counts,
+      judgedReads,
+      hasLeftOut,
+      hasOwnLevels,
+      hasBoundedReads,
+      differing,
+      n,
+      wanted,
+    }),
   }
+}
+
+const UNKNOWN_TODAY = { stale: { low: 0, high: 1 }, behindMs: undefined } as const
+
+/** The reads as they were, each at its own level. */
+function* todayOf(
+  { keyspaceIn: present, isAlwaysFresh }: Candidate,
+  seen: { readonly all: readonly ProcessSample[]; readonly periods: readonly Traffic[]; readonly differing: number },
+): Generator<undefined, Advice['today']> {
+  if (isAlwaysFresh && seen.all.every((source) => hasOnlyStrictLevels(source, present)))
+    return { stale: 'never', behindMs: undefined }
+  const { stale, behindMs } = yield* estimate(seen.periods, { present, tried: undefined, isAlwaysFresh: false })
+  return { stale: rangeOf(stale, seen.differing), behindMs }
 }
 
 interface Row {
@@ -181,37 +213,39 @@ function settingOf(candidate: Candidate, found: Estimate, differing: number): Ad
   return { read, write, isCurrent, readMs, writeMs, stale, failedShare, survives }
 }
 
-/** Whether the levels that its calls have named all meet the keyspace's quorums, and so each other, if only one side names any. */
+/** Whether its reads are all strict, and its writes wait for the keyspace's own quorum or for all replicas. */
 function hasOnlyStrictLevels({ zone, sample }: ProcessSample, present: Candidate['keyspaceIn']): boolean {
   const keyspace = present(zone)
-  const isSafe = (side: 'readChoice' | 'writeChoice', calls: readonly { readonly level: number }[]): boolean =>
-    [...new Set(calls.map(({ level }) => sample.levels[level - 1]))].every((level) =>
-      keyspace.coveringLists().every((list) => {
-        const [own, usual] = [keyspace[side](list, level), keyspace[side](list, undefined)]
-        // A write that names a level has to be as strong as the usual one, since reads may name a level too.
-        return own.strict && (side === 'readChoice' || own.level === usual.level || own.quorum.spare(-1 >>> 1) === 0)
-      }),
+  const levelsOf = (calls: readonly SampledRead[]): (string | undefined)[] => [
+    ...new Set(calls.map(({ level }) => sample.levels[level - 1])),
+  ]
+  const [reads, writes] = [levelsOf(sample.reads), levelsOf(sample.writes)]
+  return keyspace.coveringLists().every((list) => {
+    const isFull = ({ level, quorum }: Choice): boolean =>
+      level === keyspace.writeChoice(list, undefined).level || quorum.required === list.replicas.length
+    return (
+      reads.every((level) => keyspace.readChoice(list, level).strict) &&
+      writes.every((level) => isFull(keyspace.writeChoice(list, level)))
     )
-  return isSafe('readChoice', sample.reads) && isSafe('writeChoice', sample.writes)
+  })
 }
 
 function recommendedOf(rows: readonly Row[]): AdvisedSetting | undefined {
-  const safe = rows.filter(({ setting: { stale, survives } }) => {
-    return stale === 'never' && survives.reads > 0 && survives.writes > 0
+  const safe = rows.filter(({ found, setting: { stale, survives } }) => {
+    const hasFigures = found.readMs.p50 !== undefined || found.writeMs.p50 !== undefined
+    const isSafe = stale === 'never' && survives.reads > 0 && survives.writes > 0
+    return isSafe && hasFigures && found.failedShare <= FAILED_SHARE_MAX
   })
-  const fewestFailed = Math.min(...safe.map(({ found }) => found.failedShare))
-  const [fastest] = safe
-    .filter(({ found }) => found.failedShare <= fewestFailed)
-    .toSorted((a, b) => a.found.meanMs - b.found.meanMs)
-  if (fastest === undefined || safe.length === 1) return fastest?.setting
-  const { readMs, writeMs, meanMs } = fastest.found
-  if (readMs.p50 === undefined && writeMs.p50 === undefined) return undefined
-  const current = safe.find(({ setting, found }) => setting.isCurrent && found.failedShare <= fewestFailed)
+  const [fastest] = safe.toSorted((a, b) => a.found.meanMs - b.found.meanMs)
+  if (fastest === undefined) return undefined
+  const { meanMs } = fastest.found
+  const current = safe.find(({ setting }) => setting.isCurrent)
   const gainMs = (current?.found.meanMs ?? Infinity) - meanMs
   return (gainMs > Math.max(GAIN_MS_MIN, GAIN_SHARE_MIN * meanMs) ? fastest : current)?.setting
 }
 
-interface Findings extends Pick<Advice, 'reads' | 'writes' | 'n'> {
+interface Findings extends Pick<Advice, 'reads' | 'writes' | 'failed' | 'n'> {
+  readonly hasBoundedReads: boolean
   readonly judgedReads: number
   readonly hasLeftOut: boolean
   readonly hasOwnLevels: boolean
@@ -219,8 +253,9 @@ interface Findings extends Pick<Advice, 'reads' | 'writes' | 'n'> {
   readonly wanted: number
 }
 
-function notesFor({ definition, unknown }: Watched, findings: Findings): AdviceNote[] {
-  const { reads, writes, judgedReads, hasLeftOut, hasOwnLevels, differing, n, wanted } = findings
+function notesFor({ definition, unknown, isAltered }: Watched, findings: Findings): AdviceNote[] {
+  const { reads, writes, failed, hasBoundedReads, judgedReads, hasLeftOut, hasOwnLevels, differing, n, wanted } =
+    findings
   const missing = Object.entries(unknown).map(([name, why]) => `${name} ${why}`)
   const hasCalls = reads + writes > 0
   const notes: Readonly<Record<Exclude<AdviceNote['code'], 'cp'>, string | false>> = {
@@ -231,16 +266,26 @@ function notesFor({ definition, unknown }: Watched, findings: Findings): AdviceN
       hasCalls &&
       Math.min(judgedReads, writes) < CALLS_MIN &&
       `Too few calls for a firm answer (reads that could be judged: ${judgedReads}, writes: ${writes}). Watch for longer, or at a busier time.`,
+    'failed-calls':
+      failed > 0 &&
+      `${failed} of the ${reads + writes} calls failed. For a write that sent nothing, the times in the table are rough estimates.`,
     'unknown-members':
       missing.length > 0 &&
       `The calls of some members are missing, so more reads may be stale than shown: ${missing.join('; ')}.`,
     'members-changed':
       hasLeftOut && 'The members changed during the period. The figures come only from calls after the change.',
+    'setting-changed':
+      isAltered &&
+      'The options of the map were changed during the period, and the copying for that counts as calls. Ask again for firm figures.',
+    'bounded-reads':
+      hasBoundedReads &&
+      'Some reads have a maxStaleMs, so they can be stale by that much at any setting. Only the strict reads behind them are counted.',
     'few-copies':
       n < wanted &&
       `Each key has ${n} of its ${wanted} copies, and the table holds only until it has more. Ask again then, before you change the quorums.`,
     'own-levels':
       hasOwnLevels &&
+      !isAltered &&
       'Some calls name a level of their own, which they would keep after a change. The table shows them as if they named none.',
     'copies-differ':
       differing > 0 &&

@@ -96,7 +96,8 @@ export function* estimate(
 ): Generator<undefined, Estimate> {
   const [reads, writes] = [new Weighted(), new Weighted()]
   let [failed, totalMs] = [0, 0]
-  const note: ReplayPlan['took'] = ({ kind, caller }, ms) => {
+  const note: ReplayPlan['took'] = ({ kind, caller, timeoutMs }, tookMs) => {
+    const ms = tookMs > timeoutMs ? Infinity : tookMs
     const [times, weight] = kind === 'read' ? [reads, caller.readWeight] : [writes, caller.writeWeight]
     times.add(ms, weight)
     if (ms === Infinity) failed += weight
@@ -115,7 +116,7 @@ export function* estimate(
   const { behindMs, count } = replays[0] as Judged
   const probes = periods
     .flatMap(({ callers }) => callers)
-    .reduce((sum, one) => sum + one.process.sample.probes.length, 0)
+    .reduce((sum, one) => sum + one.source.sample.probes.length, 0)
   const calls = reads.total + writes.total
   return {
     readMs: reads.percentiles(probes),

@@ -135,20 +135,20 @@ export class KeyReplay {
 
   #startOf(call: Read | Write): number {
     const { present, tried, assumption } = this.#plan
-    const { index, process } = call.caller
-    const atMs = call.atMs + (index % 2 === 0 ? 1 : -1) * assumption.clockError * process.errorMs
+    const { index, source } = call.caller
+    const atMs = call.atMs + (index % 2 === 0 ? 1 : -1) * assumption.clockError * source.errorMs
     if (call.kind === 'read' || tried === undefined) return atMs
     const tookMs = (keyspace: Keyspace, level: string | undefined): number => {
       const write = keyspace.writeChoice(this.#list, level)
       const readMs = slowestOf(this.#readingBefore(call, keyspace, write, 0)?.asked ?? [])
       return readMs + this.#roundOf(call, keyspace, write).quorumMs
     }
-    const earlierMs = tookMs(tried(process.zone), undefined) - tookMs(present(process.zone), call.level)
+    const earlierMs = tookMs(tried(source.zone), undefined) - tookMs(present(source.zone), call.level)
     return Number.isFinite(earlierMs) ? atMs - earlierMs : atMs
   }
 
   #keyspaceOf({ caller }: Read | Write): Keyspace {
-    return (this.#plan.tried ?? this.#plan.present)(caller.process.zone)
+    return (this.#plan.tried ?? this.#plan.present)(caller.source.zone)
   }
 
   #levelOf({ level }: Read | Write): string | undefined {
@@ -212,7 +212,7 @@ export class KeyReplay {
     const choice = this.#keyspaceOf(call).readChoice(this.#list, this.#levelOf(call))
     const asked = this.#ask(call.caller, choice.quorum, random.fraction())
     if (asked === undefined) return took(call, Infinity)
-    this.#fetch(read, { asked, choice }, (result, endMs) => {
+    this.#gather(read, { asked, choice }, (result, endMs) => {
       took(call, endMs - atMs)
       if (call.atMs < traffic.judgedFromMs || call.atMs > traffic.judgedUntilMs) return
       const missed = this.#missedBy(read, result, asked)
@@ -221,7 +221,7 @@ export class KeyReplay {
   }
 
   /** Only the nearest replica sends its record at first, so the others are asked again if their digests differ. */
-  #fetch(request: Timed, by: Reading, done: (result: Version, endMs: number) => void): void {
+  #gather(request: Timed, by: Reading, done: (result: Version, endMs: number) => void): void {
     const { asked } = by
     const answeredAtMs = request.atMs + slowestOf(asked)
     this.#later(answeredAtMs, () => {
@@ -280,7 +280,7 @@ export class KeyReplay {
   #roundOf({ caller, timing }: Write, keyspace: Keyspace, { quorum }: Choice): Round {
     const { first } = timing
     const firstMs = first === undefined ? 0 : legMs(timing, first)
-    const isLocal = first !== undefined && this.#memberAt(first) === caller.process.local
+    const isLocal = first !== undefined && this.#memberAt(first) === caller.source.local
     const isEarly = isLocal && !keyspace.isSloppy && !quorum.met(1 << first)
     const dotMs = !isEarly ? firstMs : timing.dotMs < firstMs ? timing.dotMs : 0
     const storedMs = this.#list.replicas.map((_, at) => (at === first ? firstMs : dotMs + legMs(timing, at)))
@@ -312,7 +312,7 @@ export class KeyReplay {
       })
     }
     if (reading === undefined) return send(nowMs, [])
-    this.#fetch({ call, atMs: nowMs }, reading, (_, endMs) => this.#later(endMs, () => send(endMs, [])))
+    this.#gather({ call, atMs: nowMs }, reading, (_, endMs) => this.#later(endMs, () => send(endMs, [])))
   }
 
   #ended(writes: readonly Timed<Write>[], nowMs: number, acknowledgedAtMs: number): void {
@@ -331,7 +331,7 @@ export class KeyReplay {
     const arrivesAtMs = this.#list.replicas.map((member, position) => {
       const tookMs = legMs(timing, position)
       if (tookMs === Infinity) return Infinity
-      const unusualMs = member === caller.process.local ? 0 : Math.max(0, tookMs - caller.storeMs(member))
+      const unusualMs = member === caller.source.local ? 0 : Math.max(0, tookMs - caller.storeMs(member))
       const wayMs = caller.wayMs(member, draw) + this.#plan.assumption.delayOnTheWay * unusualMs
       return atMs + (position === timing.first ? 0 : round.dotMs) + Math.min(wayMs, tookMs)
     })

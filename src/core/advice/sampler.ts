@@ -31,7 +31,7 @@ export interface SamplerHost {
 }
 
 /** A write that has ended with a later one of its key, and has sent nothing itself. */
-export type SharedWrite = Pick<PutCall, 'keyspace' | 'key' | 'level' | 'replaces' | 'calledAtMs'>
+export type SharedWrite = Pick<PutCall, 'keyspace' | 'key' | 'level' | 'replaces' | 'calledAtMs' | 'timeoutMs'>
 
 type Open<Of> = { -readonly [Field in keyof Of]: Of[Field] }
 
@@ -65,6 +65,8 @@ export class Sampler {
   #completeUntilMs: number
   #readCount = 0
   #writeCount = 0
+  #failedCount = 0
+  #hasBoundedReads = false
   /** One in so many reads is kept. */
   #stride = 1
   #reads: SampledRead[] = []
@@ -89,9 +91,10 @@ export class Sampler {
     const { monoMs } = now
     if (monoMs >= this.#untilMs) return
     if (monoMs >= this.#probeAtMs) this.#probe(call, monoMs, step)
-    const isStepOfWrite = call.mayBePartial !== undefined || call.viaCoordinatingReplica !== undefined
-    if (isStepOfWrite || this.#readCount++ % this.#stride !== 0 || monoMs >= this.#completeUntilMs) return
-    this.#reads.push({ key: keyOf(call), level: this.#levelOf(call), atMs: monoMs })
+    this.#hasBoundedReads ||= call.mayStayUnsettled === true
+    if (isStepOfWrite(call) || this.#readCount++ % this.#stride !== 0 || monoMs >= this.#completeUntilMs) return
+    const timeoutMs = call.timeoutMs ?? call.keyspace.timeoutMs
+    this.#reads.push({ key: keyOf(call), level: this.#levelOf(call), atMs: monoMs, timeoutMs })
     if (this.#reads.length <= this.#writesMax) return
     this.#reads = this.#reads.filter((_, at) => at % 2 === 0)
     this.#stride *= 2
@@ -103,15 +106,26 @@ export class Sampler {
     const { monoMs: sentAtMs } = now
     const list = call.keyspace.listOf(call.key)
     const times = list.replicas.map(() => undefined)
-    const timing = { sentAtMs, first: undefined, dotMs: 0, storedMs: times }
-    const write = this.#keep(call, timing, now)
     const { usable: positions } = this.#host.peers.view(list, sentAtMs)
+    const timing = { usable: positions, first: undefined, dotMs: 0, storedMs: times }
+    const write = this.#keep(call, timing, now)
     const deadlineMs = sentAtMs + call.keyspace.timeoutMs
     this.#awaited.set(id, { replicas: list.replicas, sentAtMs, deadlineMs, positions, times, write, timing })
   }
 
   shared(call: SharedWrite, now: Now): void {
     if (this.#takesWrite(now)) this.#keep(call, undefined, now)
+  }
+
+  /** An update whose read fails is a write that sends nothing. A set goes on without its read. */
+  failed(call: GetCall | PutCall, now: Now): void {
+    if (now.monoMs >= this.#untilMs || (call.kind === 'get' && call.mayBePartial === true)) return
+    this.#failedCount++
+    if (call.kind === 'put' || !isStepOfWrite(call) || !this.#takesWrite(now)) return
+    const { keyspace, key } = call
+    const { usable } = this.#host.peers.view(keyspace.listOf(key), now.monoMs)
+    const replaces = call.mayBePartial === undefined ? 'current' : 'seen'
+    this.#keep({ keyspace, key, replaces }, { usable, first: undefined, dotMs: 0, storedMs: [] }, now)
   }
 
   /** Answers to a call can come under a second id from now on. */
@@ -153,6 +167,8 @@ export class Sampler {
       untilMs: this.#untilMs,
       readCount: this.#readCount,
       writeCount: this.#writeCount,
+      failedCount: this.#failedCount,
+      hasBoundedReads: this.#hasBoundedReads,
       levels: this.#levels,
       links: membership.members.map((_, member) => {
         if (!peers.usable(member, nowMs)) return undefined
@@ -189,7 +205,8 @@ export class Sampler {
     const { replaces, calledAtMs: atMs = now.monoMs } = call
     const kind = replaces === 'current' ? 'update' : replaces === 'held' || replaces === 'seen' ? 'set' : 'put'
     const clockMs = this.#host.clock.readMs(now) - (now.monoMs - atMs)
-    const write = { key: keyOf(call), level: this.#levelOf(call), atMs, kind, clockMs, timing } as const
+    const timeoutMs = call.timeoutMs === undefined ? call.keyspace.timeoutMs : call.timeoutMs + now.monoMs - atMs
+    const write = { key: keyOf(call), level: this.#levelOf(call), atMs, timeoutMs, kind, clockMs, timing } as const
     this.#writes.add(write)
     return write
   }
@@ -216,6 +233,10 @@ export class Sampler {
     if (!this.#levels.includes(text) && this.#levels.length < LEVELS_MAX) this.#levels.push(text)
     return this.#levels.indexOf(text) + 1
   }
+}
+
+function isStepOfWrite({ mayBePartial, viaCoordinatingReplica }: GetCall): boolean {
+  return mayBePartial !== undefined || viaCoordinatingReplica !== undefined
 }
 
 function keyOf({ keyspace, key }: Pick<GetCall, 'keyspace' | 'key'>): number {

@@ -2,6 +2,7 @@
  * The samples that this process is taking, by the id of their request. The coordinator tells it of calls and answers only while
  * there is one.
  */
+import { QuorateError } from '../base/errors.ts'
 import type { ToCoordinator } from '../protocol/message.ts'
 import { PROBE_IDS } from '../protocol/request-ids.ts'
 import type { Sampled, SampleRequest } from '../protocol/sample-message.ts'
@@ -12,7 +13,7 @@ import { Sampler, type SamplerHost, type SharedWrite } from './sampler.ts'
 /** A process that asks for advice has two at a time, while it waits for the last answers of the earlier one. */
 const SAMPLERS_MAX = 8
 /** A sample is given up if its request is not repeated for this long. */
-const UNASKED_MS_MAX = 10_000
+export const UNASKED_MS_MAX = 10_000
 
 export class Samplers {
   /** Whether any sample is being taken. */
@@ -46,6 +47,14 @@ export class Samplers {
       if (call.kind === 'get') sampler.read(call, now, step)
       else sampler.write(call, id, now)
     }
+  }
+
+  /** A call that its caller has given up is no failure, and neither is an update that has to begin again. */
+  ended(call: Call | undefined, result: unknown, now: Now): void {
+    if (!(result instanceof QuorateError) || (call?.kind !== 'get' && call?.kind !== 'put')) return
+    if (result.code === 'QUORATE_ABORTED' || result.code === 'QUORATE_CONDITION_FAILED') return
+    for (const { sampler } of this.#running.values())
+      if (sampler.keyspace === call.keyspace.records) sampler.failed(call, now)
   }
 
   shared(write: SharedWrite, now: Now): void {

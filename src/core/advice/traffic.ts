@@ -22,10 +22,10 @@ export interface Read {
   readonly caller: Caller
   readonly atMs: number
   readonly level: string | undefined
+  readonly timeoutMs: number
 }
 
 export interface Write extends Omit<Read, 'kind'>, Pick<SampledWrite, 'kind' | 'clockMs'> {
-  /** Its own, or that of the nearest write of the same key and process. */
   readonly timing: WriteTiming
 }
 
@@ -40,7 +40,7 @@ const EXPLAINED_MS = 100
 
 /** A process that has made calls. */
 export class Caller {
-  readonly process: ProcessSample
+  readonly source: ProcessSample
   /** Its place among the callers. */
   readonly index: number
   /** For how many calls each one in the sample stands. */
@@ -56,18 +56,18 @@ export class Caller {
 
   /** @param isQuiet whether no write of its key was under way, for whose flush a probe could have waited */
   constructor(
-    process: ProcessSample,
+    source: ProcessSample,
     index: number,
     lists: readonly PreferenceList[],
     isQuiet: (probe: Probe) => boolean,
   ) {
-    const { readCount, writeCount, reads, writes, probes } = process.sample
+    const { readCount, writeCount, reads, writes, probes } = source.sample
     const stores: number[][] = []
     const note = (all: number[][], key: number, position: number, ms: number): void => {
       const member = listOf(key, lists).replicas[position]
       if (member !== undefined) (all[member] ??= []).push(ms)
     }
-    const quietMs = process.sample.links.map((link) => link?.pingMs ?? Infinity)
+    const quietMs = source.sample.links.map((link) => link?.pingMs ?? Infinity)
     for (const probe of probes) {
       const { key, tookMs } = probe
       const wasQuiet = isQuiet(probe)
@@ -82,7 +82,7 @@ export class Caller {
     for (const { key, timing } of writes) {
       timing?.storedMs.forEach((ms, at) => void (ms !== undefined && note(stores, key, at, legMs(timing, at))))
     }
-    this.process = process
+    this.source = source
     this.index = index
     this.readWeight = readCount / Math.max(1, reads.length)
     this.writeWeight = writeCount / Math.max(1, writes.length)
@@ -94,7 +94,7 @@ export class Caller {
     const known = this.#orders.get(replicas)
     if (known !== undefined) return known
     const msTo = (position: number): number =>
-      this.process.sample.links[replicas[position] as number]?.latencyMs ?? Infinity
+      this.source.sample.links[replicas[position] as number]?.latencyMs ?? Infinity
     const order = [...replicas.keys()].filter((at) => msTo(at) < Infinity).toSorted((a, b) => msTo(a) - msTo(b))
     this.#orders.set(replicas, order)
     return order
@@ -103,7 +103,7 @@ export class Caller {
   /** @param draw from 0 up to 1. The same number gives round trips of about the same moment for all members. */
   roundTripMs(member: number, draw: number): number {
     const times = this.#roundTrips[member]
-    return times?.[Math.floor(draw * times.length)] ?? this.process.sample.links[member]?.pingMs ?? 0
+    return times?.[Math.floor(draw * times.length)] ?? this.source.sample.links[member]?.pingMs ?? 0
   }
 
   /** The part of that round trip until the request is there. */
@@ -142,17 +142,17 @@ export class Traffic {
       for (const { key, atMs, timing } of sample.writes) {
         if (!this.#writtenAtMs.has(key)) this.#writtenAtMs.set(key, [])
         this.#writtenAtMs.get(key)?.push(atMs - aheadMs)
-        if (timing !== undefined) slowest.push(Math.max(...timing.storedMs.map((ms) => ms ?? 0)))
+        if (timing !== undefined) slowest.push(Math.max(0, ...timing.storedMs.map((ms) => ms ?? 0)))
       }
     }
     const lagMs = (this.lagMs = percentile(slowest, 0.99))
-    this.callers = calling.map((process, index) => {
-      const isQuiet = ({ key, atMs }: Probe): boolean => !this.#hasWriteNear(key, atMs - process.aheadMs, lagMs)
-      return new Caller(process, index, lists, isQuiet)
+    this.callers = calling.map((source, index) => {
+      const isQuiet = ({ key, atMs }: Probe): boolean => !this.#hasWriteNear(key, atMs - source.aheadMs, lagMs)
+      return new Caller(source, index, lists, isQuiet)
     })
     for (const caller of this.callers) {
-      for (const read of caller.process.sample.reads) callsOf(read.key).push({ kind: 'read', ...callOf(read, caller) })
-      for (const [key, write] of writesOf(caller)) callsOf(key).push(write)
+      for (const read of caller.source.sample.reads) callsOf(read.key).push({ kind: 'read', ...callOf(read, caller) })
+      for (const [key, write] of writesOf(caller, lists)) callsOf(key).push(write)
     }
     this.keys = keys
     this.judgedFromMs = this.lagMs + Math.max(...writing.map((one) => one.sample.fromMs - one.aheadMs + one.errorMs))
@@ -166,9 +166,9 @@ export class Traffic {
   unexplained(): { readonly probes: number; readonly differing: number } {
     const nearMs = EXPLAINED_LAGS * this.lagMs + EXPLAINED_MS
     let [probes, differing] = [0, 0]
-    for (const { process } of this.callers) {
-      for (const probe of process.sample.probes) {
-        const atMs = probe.atMs - process.aheadMs
+    for (const { source } of this.callers) {
+      for (const probe of source.sample.probes) {
+        const atMs = probe.atMs - source.aheadMs
         if (atMs < this.judgedFromMs + nearMs || atMs > this.judgedUntilMs - nearMs) continue
         probes++
         if (probe.differs && !this.#hasWriteNear(probe.key, atMs, nearMs)) differing++
@@ -191,23 +191,31 @@ function listOf(key: number, lists: readonly PreferenceList[]): PreferenceList {
   return lists[partitionIn(key)] as PreferenceList
 }
 
-function callOf({ atMs, level }: SampledRead, caller: Caller): Omit<Read, 'kind'> {
-  return { caller, atMs: atMs - caller.process.aheadMs, level: caller.process.sample.levels[level - 1] }
+function callOf({ atMs, level, timeoutMs }: SampledRead, caller: Caller): Omit<Read, 'kind'> {
+  return { caller, atMs: atMs - caller.source.aheadMs, level: caller.source.sample.levels[level - 1], timeoutMs }
 }
 
-/** With their keys. A write that no replica has answered borrows a timing, and is left out if its key has none. */
-function* writesOf(caller: Caller): Generator<readonly [number, Write]> {
-  const { writes } = caller.process.sample
-  const isAnswered = (timing: WriteTiming | undefined): timing is WriteTiming =>
-    timing?.storedMs.some((ms) => ms !== undefined) === true
+/** With their keys. A write that was folded borrows the timing of its key's nearest write that was sent. */
+function* writesOf(caller: Caller, lists: readonly PreferenceList[]): Generator<readonly [number, Write]> {
+  const { writes } = caller.source.sample
   const latest = new Map<number, WriteTiming>()
-  for (const { key, timing } of writes) if (isAnswered(timing) && !latest.has(key)) latest.set(key, timing)
+  for (const { key, timing } of writes) if (timing !== undefined && !latest.has(key)) latest.set(key, timing)
   for (const write of writes) {
     const { key, kind, clockMs } = write
-    if (isAnswered(write.timing)) latest.set(key, write.timing)
-    const timing = latest.get(key)
-    if (timing !== undefined) yield [key, { kind, clockMs, timing, ...callOf(write, caller) }]
+    if (write.timing !== undefined) latest.set(key, write.timing)
+    const known = latest.get(key)
+    if (known === undefined) continue
+    const timing = known.storedMs.some((ms) => ms !== undefined)
+      ? known
+      : usualTiming(known, caller, listOf(key, lists))
+    yield [key, { kind, clockMs, timing, ...callOf(write, caller) }]
   }
+}
+
+/** A write that found no quorum has sent nothing. With a smaller one, the replicas that it reached would have answered as usual. */
+function usualTiming({ usable }: WriteTiming, caller: Caller, { replicas }: PreferenceList): WriteTiming {
+  const storedMs = replicas.map((member, position) => (usable & (1 << position) ? caller.storeMs(member) : undefined))
+  return { usable, first: undefined, dotMs: 0, storedMs }
 }
 
 function percentile(values: readonly number[], share: number): number {

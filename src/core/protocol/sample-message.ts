@@ -17,11 +17,13 @@ export interface SampledRead {
   readonly level: number
   /** When the application made the call. */
   readonly atMs: number
+  readonly timeoutMs: number
 }
 
-/** How the replicas have answered a write. The times count from `sentAtMs`. */
+/** How the replicas have answered a write. The times count from when it was sent. */
 export interface WriteTiming {
-  readonly sentAtMs: number
+  /** The positions that could be reached then. */
+  readonly usable: number
   /** The position of the coordinating replica; `undefined` for a write without a dot. */
   readonly first: number | undefined
   /** When the dot came; 0 without one. */
@@ -65,6 +67,10 @@ export interface TrafficSample {
   readonly untilMs: number
   readonly readCount: number
   readonly writeCount: number
+  /** How many of those calls have failed. */
+  readonly failedCount: number
+  /** Whether some reads had a `maxStaleMs`. The sample has only the strict reads behind them. */
+  readonly hasBoundedReads: boolean
   readonly levels: readonly string[]
   /** By index of the member; `undefined` if it could not be reached. */
   readonly links: readonly (SampledLink | undefined)[]

@@ -31,14 +31,14 @@ import {
 const instant = only(float64, Number.isFinite, (value) => `${value} is no time`)
 const byPosition = list(uint8, optional(amount))
 
-const read: Table<SampledRead> = { key: uint32, level: uint8, atMs: instant }
+const read: Table<SampledRead> = { key: uint32, level: uint8, atMs: instant, timeoutMs: amount }
 
 const write: Table<SampledWrite> & { readonly kind: unknown } = {
   ...read,
   kind: oneOf(WRITE_KINDS, (index) => `unknown kind ${index} of a write`),
   clockMs: instant,
   timing: optional(
-    fields<WriteTiming>({ sentAtMs: instant, first: optional(uint8), dotMs: amount, storedMs: byPosition }),
+    fields<WriteTiming>({ usable: uint32, first: optional(uint8), dotMs: amount, storedMs: byPosition }),
   ),
 }
 
@@ -49,6 +49,8 @@ const traffic = fields<TrafficSample>({
   untilMs: instant,
   readCount: whole,
   writeCount: whole,
+  failedCount: whole,
+  hasBoundedReads: flag,
   levels: list(uint8, text(65_535)),
   links: list(uint16, optional(fields<SampledLink>({ latencyMs: amount, pingMs: amount }))),
   reads: list(uint16, fields<SampledRead>(read)),

@@ -43,10 +43,12 @@ async function under<T>(stores: readonly Store[], work: Promise<T>, { writes = t
       await sleep(9 + at)
     }
   })
-  return work.finally(async () => {
+  try {
+    return await work
+  } finally {
     state.isOver = true
     await Promise.all([...loops, ...calls])
-  })
+  }
 }
 
 const nodesOf = (rack: Rack, names = 'abc'): Store[] => names.split('').map((name) => rack.node(name))
@@ -126,6 +128,57 @@ test('a replica that is behind: is not repaired by the watch, and widens the ran
     { r: 1, w: 2 },
   ))
 
+test.for<[string, MapOptions<string>, 'set' | 'update']>([
+  ['sets at W = 3', { r: 1, w: 3 }, 'set'],
+  ['updates at R = 3', { r: 3, w: 1 }, 'update'],
+])(
+  '%s that fail beside a dead replica: are counted, and a smaller quorum would have served them',
+  ([, options, call]) =>
+    inRegions(async (rack) => {
+      rack.crash('c')
+      await sleep(3_000)
+      const carts = rack.node('a').map<string>('carts')
+      const asking = rack.node('a').advise('carts', WATCH)
+      await sleep(200)
+      for (let at = 0; at < 120; at++) {
+        await Promise.allSettled([
+          call === 'set' ? carts.set(`${at}`, 'tea') : carts.update(`${at}`, () => 'tea'),
+          sleep(10),
+        ])
+      }
+      const advice = await asking
+      expect([advice.writes, advice.failed, advice.settings[0]?.failedShare]).toEqual([120, 120, 1])
+      expect(advice.recommended).toMatchObject({ read: 2, write: 2, failedShare: 0 })
+      expect(adviceText(advice)).toMatch(
+        /now, 100 % would fail[^]*once all replicas are there[^]*120 of the 120 calls failed/,
+      )
+    }, options),
+)
+
+test('a timeout that is shorter than a round trip: fails the settings that need one', () =>
+  inRegions(async (rack) => {
+    const asking = rack.node('a').advise('carts', WATCH)
+    await sleep(200)
+    for (let at = 0; at < 120; at++)
+      await Promise.allSettled([rack.node('a').map('carts').get('secret-0', { timeoutMs: 15 }), sleep(20)])
+    const advice = await asking
+    expect([advice.failed, rowOf(advice, 2, 2).failedShare, rowOf(advice, 1, 2).failedShare]).toEqual([120, 1, 0])
+    expect(advice.recommended).toBeUndefined()
+  }))
+
+test.for<[string, (store: Store) => Promise<unknown>]>([
+  ['setting-changed', (store) => store.alterKeyspace('carts', { r: 1, w: 3 })],
+  ['bounded-reads', (store) => store.map('carts').get('secret-0', { maxStaleMs: 1_000 })],
+])('%s: leaves open how many reads were stale', ([code, act]) =>
+  inRegions(async (rack) => {
+    const asking = watch(rack)
+    await sleep(500)
+    await act(rack.node('b'))
+    const advice = await asking
+    expect([advice.today.stale, codesOf(advice)]).toEqual([{ low: 0, high: 1 }, [code, 'period']])
+  }),
+)
+
 test('a watched read: asks the replicas that it would have asked', () =>
   inRegions(
     async (rack) => {
@@ -144,6 +197,7 @@ test('a client: sees its own calls, which no member does', () =>
     const asking = Promise.all([client.advise('carts', WATCH), rack.node('a').advise('carts', WATCH)])
     const [own, others] = await under([client], asking)
     expect([own.processes, others.processes, codesOf(others)]).toEqual([['shop'], [], ['no-calls']])
+    expect(others.recommended).toBeUndefined()
     expect(rowOf(own, 1, 1).readMs.p50).toBeGreaterThan(38)
     expect(rowOf(others, 1, 1)).toMatchObject({ stale: { low: 0, high: 1 }, readMs: { p50: undefined } })
   }))
@@ -224,6 +278,16 @@ describe('a call that cannot go on', () => {
       expect(await ended).toMatchObject([{ reason: { code } }])
     }),
   )
+
+  test('a long pause of the caller: is its error, and no fault of the members', () =>
+    inRegions(async (rack) => {
+      const ended = Promise.allSettled([rack.machine('a').run(() => rack.node('a').advise('carts', WATCH))])
+      await sleep(1_000)
+      rack.machine('a').pause()
+      await sleep(12_000)
+      rack.machine('a').resume()
+      expect(await ended).toMatchObject([{ reason: { code: 'QUORATE_TIMEOUT', retry: 'safe' } }])
+    }))
 
   test('too many at once: a member says so, and forgets those whose callers have gone', () =>
     inRegions(async (rack) => {

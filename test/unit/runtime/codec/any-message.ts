@@ -367,9 +367,9 @@ const layout = fc
   )
   .chain((one) => whole.map((number) => ({ ...one, number })))
 const memberSet = fc.array(fc.nat({ max: MEMBERS_MAX - 1 })).map(setOf)
-const sampledRead = { key: fc.nat(2 ** 32 - 1), level: fc.nat(16), atMs: whole }
+const sampledRead = { key: fc.nat(2 ** 32 - 1), level: fc.nat(16), atMs: whole, timeoutMs: whole }
 const byPosition = fc.array(opt(whole), { maxLength: 3 })
-const timing = fc.record({ sentAtMs: whole, first: opt(fc.nat(30)), dotMs: whole, storedMs: byPosition })
+const timing = fc.record({ usable: fc.nat(7), first: opt(fc.nat(30)), dotMs: whole, storedMs: byPosition })
 const trafficSample: fc.Arbitrary<TrafficSample> = fc.record({
   layout: opt(whole),
   fromMs: whole,
@@ -377,6 +377,8 @@ const trafficSample: fc.Arbitrary<TrafficSample> = fc.record({
   untilMs: whole,
   readCount: whole,
   writeCount: whole,
+  failedCount: whole,
+  hasBoundedReads: fc.boolean(),
   levels: fc.array(text, { maxLength: 2 }),
   links: fc.array(opt(fc.record({ latencyMs: whole, pingMs: whole })), { maxLength: 3 }),
   reads: fc.array(fc.record(sampledRead), { maxLength: 2 }),

@@ -23,7 +23,7 @@ import { SEARCH } from '../../../support/effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 90
+const KINDS = 92
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
