@@ -20,7 +20,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'older-copy-shows-no-predecessor',
     file: 'core/recovery/recovery.ts',
-    before: 'if (this.#config.hasOlderRecords(definitionFingerprint(definition))) return false',
+    before: 'if (!this.#found.isAlone && this.#config.hasOlderRecords(definitionFingerprint(definition))) return false',
     after: '',
     breaks: 'a replica that has set the only copy of a key aside does not call the key absent',
     tests: ['stories/repair/returns.test.ts'],

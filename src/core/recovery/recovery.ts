@@ -294,7 +294,8 @@ export class Recovery {
     if (past.length > 0) return false
     if (isFirst || this.isRecorded) return true
     // A replica that is a write quorum by itself asks nobody, but the data that it has set aside shows a predecessor.
-    if (this.#config.hasOlderRecords(definitionFingerprint(definition))) return false
+    // The only holder has no peer to wait for, and decides that by itself (`#presumeLoss`).
+    if (!this.#found.isAlone && this.#config.hasOlderRecords(definitionFingerprint(definition))) return false
     return this.#quorums.of(definition).coversWrites(this.#unawareOfPredecessor)
   }
 
