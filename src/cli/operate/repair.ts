@@ -1,5 +1,6 @@
 /** `quorate repair`: each replica in turn runs anti-entropy with the others. */
 import type { RepairProgress } from '../../api/node/repair.ts'
+import { environment, listIn } from '../../api/service/environment.ts'
 import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
 import { redactAddress } from '../../core/base/redact.ts'
 import type { ExchangeSummary } from '../../core/protocol/notice.ts'
@@ -27,6 +28,8 @@ export const repairCommand: Command = {
   },
   notes: `Replicas do this automatically, every ten seconds by default. The command fails if a session did not finish, for
 example because a replica cannot be reached; records that were transferred stay.
+The command needs the replicas' HTTP servers, so it uses neither QUORATE_DISCOVER nor QUORATE_REPLICAS. In a process
+without an HTTP server, call repair() on the node.
 ${HTTP_CLIENT_NOTE} "write *".`,
   examples: ['quorate repair', 'quorate repair --json', 'quorate repair --http http://127.0.0.1:7201'],
   outlivesReader: true,
@@ -44,6 +47,9 @@ async function runRepair(input: Input, output: Output): Promise<void> {
   const odd = named.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url) || url.includes('@'))
   if (odd !== undefined)
     throw usage(repairCommand, `--http is ${JSON.stringify(redactAddress(odd))}: use http://host:port`)
+  const unused = ['QUORATE_REPLICAS', 'QUORATE_DISCOVER'].find((name) => listIn(environment(), name).length > 0)
+  if (unused !== undefined && named.length === 0)
+    process.stderr.write(`quorate: warning: ${unused} is not used: name the replicas of that cluster with --http\n`)
   const urls = named.length > 0 ? named.map((url) => url.replace(/[?#].*/s, '')) : await discover(portOf(input))
   const failed: string[] = []
   for (const url of urls) {

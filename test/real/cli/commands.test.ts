@@ -290,6 +290,11 @@ describe('keys', () => {
         http: `http://127.0.0.1:${side.port}`,
         replicas: { b: { outcome: 'done' }, c: { outcome: 'done' } },
       })
+      const elsewhere = { env: { QUORATE_DISCOVER: 'shop:7101' } }
+      expect(await quorate(['repair', '--port', String(side.port)], elsewhere)).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining('QUORATE_DISCOVER is not used') as string,
+      })
       expect((await quorate(['repair', '--http', http.url])).stderr).toContain('this process has no replica')
       expect((await quorate(['repair', '--port', String(http.port)])).stderr).toContain('is not quorate start')
     } finally {
