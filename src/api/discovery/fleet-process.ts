@@ -12,7 +12,7 @@ import type { FoundCluster } from '../../core/fleet/sighting.ts'
 import { folderOf, predatesSlot, type Slot } from '../../core/fleet/folder-state.ts'
 import { rememberedAddresses } from '../../core/fleet/slot-choice.ts'
 import { rejectionOf } from '../../runtime/membership/layout-query.ts'
-import { endpointOf, isRefusal, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
+import { endpointOf, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { PATH } from '../../runtime/transport/address.ts'
 import { askingFor } from '../../runtime/transport/certificates.ts'
 import type { Network } from '../../runtime/transport/transport.ts'
@@ -200,7 +200,7 @@ class FleetProcess implements Fleet {
     const refusal = this.#refusal
     const setback = refusal && { why: refusal.message, isOut: rejectionOf(refusal) !== 'in-use' }
     this.#refusal = undefined
-    const rejection = wiring?.mesh.problems.find(isRefusal)?.message
+    const rejection = wiring?.mesh.rejection?.message
     return { sighting, replica: wiring && viewOf(wiring), name: this.#name, setback, rejection }
   }
 

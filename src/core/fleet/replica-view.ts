@@ -90,6 +90,8 @@ export function whyNotReady(
 }
 
 function noMajority(layout: ClusterLayout, away: readonly number[]): string {
+  if (layout.isForced === true && away.every((member) => layout.members[member]?.isGivenUp === true))
+    return `quorate recover is giving up ${namesOf(layout, away)}, and waits until their leases have ended`
   const remedy =
     'Check the network to them. Start them on their data, without waiting for this one (podManagementPolicy: Parallel). ' +
     'Only if they are lost for good, give them up with quorate recover'

@@ -6,7 +6,7 @@
  * starts the next instance.
  */
 import { isPresent, parseLayout, type ClusterLayout } from '../model/membership/layout.ts'
-import { countIn, MEMBERS_MAX, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
+import { countIn, isIn, MEMBERS_MAX, NO_MEMBERS, only, type MemberSet } from '../model/membership/member-set.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import { writeOwn } from '../model/records/own-records.ts'
 import type { RecordWrite } from '../model/records/record.ts'
@@ -18,6 +18,16 @@ export function acceptorsOf(layout: ClusterLayout): readonly number[] {
   const counts = (member: number): boolean => isPresent(layout, member) && layout.members[member]?.isGivenUp !== true
   const voters = layout.now.voters.filter(counts)
   return voters.length > 0 ? voters : layout.now.holders.filter(counts)
+}
+
+/** What an operator is told while a proposal has no majority, although no acceptor has refused it. */
+export function whyNotChosen(proposal: ClusterLayout, reached: MemberSet): string {
+  const acceptors = acceptorsOf(proposal)
+  const away = acceptors.filter((member) => !isIn(reached, member)).map((member) => proposal.members[member]?.id ?? '')
+  const why = 'too few voters have agreed'
+  if (acceptors.length - away.length >= majorityOf(acceptors.length)) return why
+  const remedy = 'Start them on their data. Only if they are lost for good, give them up with quorate recover'
+  return `${why}, since ${away.toSorted().join(', ')} cannot be reached. ${remedy}`
 }
 
 const KEY = '/layout-vote'
