@@ -220,7 +220,9 @@ export class Participation {
     if (this.#opened !== undefined) return action
     if (action.needsVacancy === true && !waits) return unavailable(action.why)
     if (action.needsVacancy === true) this.#deadlineMs = nowMs + joinMs
-    return nowMs < this.#deadlineMs ? action : unavailable(`${action.why}. Gave up after ${joinMs} ms`)
+    return nowMs < this.#deadlineMs
+      ? action
+      : unavailable(`${action.why.replace(/\.$/, '')}. Gave up after ${joinMs} ms`)
   }
 
   #search(sighting: Sighting, at: Pick<ChoiceFacts, 'name' | 'searchedMs' | 'nowMs'>): Action {
@@ -289,10 +291,13 @@ export class Participation {
   }
 
   /** `foreign`: clusters of another service. */
-  #awaitCluster(foreign: readonly FoundCluster[], { sighting, nowMs, heartbeatMs, size = 1 }: ChoiceFacts): Action {
+  #awaitCluster(foreign: readonly FoundCluster[], facts: ChoiceFacts): Action {
+    const { sighting, nowMs, searchedMs, heartbeatMs, size = 1 } = facts
     const { probes, searchers, returning } = sighting
     if (this.#opened !== undefined) return { kind: 'wait', why: 'no replica of its cluster answers' }
-    if (this.#seen !== undefined) return { kind: 'wait', why: VANISHED }
+    // Each setback begins a new search, which has no answers at first.
+    if (this.#seen !== undefined)
+      return { kind: 'wait', why: searchedMs < STABLE_BEATS * heartbeatMs ? this.#lastSetback : VANISHED }
     // A stale address leads to some of them. A service that was renamed lists all.
     const doubtful = foreign.find(({ layout, answering, sinceMs }) => {
       const isListed = (url: string): boolean => probes.some((probe) => probe.url === url && probe.isListed)

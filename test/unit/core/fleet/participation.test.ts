@@ -119,3 +119,19 @@ test.for<[string, Life, string]>([
 ])('a process: %s', ([, life, actions]) => {
   expect(actionsOf(life)).toBe(actions)
 })
+
+test('after a failed start: its reason stands until the new search has had time to find the cluster', () => {
+  const machine = new Participation(POLICY, { held: undefined, nowMs: 0 })
+  expect(machine.next({ sighting: sightingOf(RUNS) }, 0)).toMatchObject({ how: 'join' })
+  machine.setBack({ why: 'too few voters have agreed.', isOut: false }, 10_000)
+  const unanswered = { sighting: sightingOf({}) }
+  expect(machine.next(unanswered, 10_500)).toEqual({ kind: 'wait', why: 'too few voters have agreed.' })
+  machine.next(unanswered, 15_000)
+  expect(machine.obstacle).toContain('no replica of the cluster that it has seen answers')
+
+  machine.setBack({ why: 'too few voters have agreed.', isOut: false }, 120_000)
+  expect(machine.next(unanswered, 120_500)).toMatchObject({
+    kind: 'fail',
+    why: 'too few voters have agreed. Gave up after 120000 ms',
+  })
+})
