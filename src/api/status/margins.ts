@@ -74,8 +74,9 @@ export class MarginGauge {
       const unconfirmed = definition.mode === 'ap' ? this.#unconfirmed(list) : 0
       const alsoFor = ({ strict }: Choice): number => (strict ? 0 : unconfirmed)
       const [read, write] = [keyspace.readChoice(list, undefined), keyspace.writeChoice(list, undefined)]
-      const isUnsure = definition.mode === 'ap' && this.#isUnsure(keyspace, list, { level: undefined, nowMs })
-      least('read', isUnsure ? -1 : read.quorum.spare(readable | alsoFor(read)))
+      least('read', read.quorum.spare(readable | alsoFor(read)))
+      if (definition.mode === 'ap' && keyspace.needsLayout(list, undefined))
+        least('read', Math.max(-1, this.#config.coordinator.peers.layoutMargin(nowMs)))
       least('write', this.#spareOfWrites(keyspace, list, writable | alsoFor(write), nowMs))
       for (const level of levels) {
         const [get, put] = [keyspace.readChoice(list, level), keyspace.writeChoice(list, level)]

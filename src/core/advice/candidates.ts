@@ -2,6 +2,7 @@
 import { QuorateError } from '../base/errors.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { inEffect } from '../model/membership/placement.ts'
+import { spareVoters } from '../model/membership/voters.ts'
 import { isCount } from '../model/options/copies.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Level } from '../model/quorum/level.ts'
@@ -60,12 +61,15 @@ export function candidatesFor(subject: Subject): readonly [Candidate, ...Candida
       })),
     )
     const spare = (side: 'read' | 'write'): number => Math.min(...choices.map((one) => one[side].quorum.spare(one.all)))
+    const voters = choices.some(({ read }) => read.isReplaceable)
+      ? spareVoters(membership.layout, () => true)
+      : Infinity
     return {
       read: levelOf(pair[0]),
       write: levelOf(pair[1]),
       isCurrent: keyspaceIn === present,
       isAlwaysFresh: definition.sloppy !== true && choices.every(({ read }) => read.strict),
-      survives: { reads: spare('read'), writes: spare('write') },
+      survives: { reads: Math.min(spare('read'), voters), writes: spare('write') },
       keyspaceIn,
     }
   }

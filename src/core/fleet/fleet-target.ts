@@ -4,7 +4,7 @@
  */
 import { presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { indexOf } from '../model/membership/membership.ts'
-import { setTarget, type Outcome, type RequestFacts } from '../reconfiguration/change-requests.ts'
+import { setTarget, type Outcome, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
 import { ELASTIC } from './elastic-target.ts'
 import { FIXED_SIZE } from './fixed-size-target.ts'
 import { Roster, type FleetFacts, type TargetRules } from './roster.ts'
@@ -78,13 +78,6 @@ export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): Clus
     findRoleProblem(layout, rolesFor(layout, presentIn(layout), facts), { ...facts, definitions }) === undefined
   if ((now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)) && canGrow()) return layout
   return { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
-}
-
-/** A process that stops cannot tell whether the fleet is scaled down or lacks a successor, so the fleet remembers its size. */
-function withShrinking(layout: ClusterLayout): ClusterLayout {
-  const { fleet, now, target } = layout
-  const shrinks = now.holders.length >= USUAL_COPIES && target.length < USUAL_COPIES
-  return fleet !== undefined && shrinks ? { ...layout, fleet: { ...fleet, hasShrunk: true } } : layout
 }
 
 /** The stopping members that may close with their keys: all if none stays, and else one that the others can do without. */

@@ -5,6 +5,7 @@
 import { withPlannedMoves, hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { isIn, MEMBERS_MAX, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
+import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { ChangeRequest, ChangeResponse } from '../protocol/layout-message.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
 import { withRemoved } from './plan.ts'
@@ -179,7 +180,14 @@ function forceRecovery(layout: ClusterLayout, lost: readonly string[], facts: Re
     isForced: true,
     lossIn: number,
   } as const
-  return { ...forced, ...(fleet && { fleet }) }
+  return withShrinking({ ...forced, ...(fleet && { fleet }) })
+}
+
+/** A process that stops cannot tell whether the fleet is scaled down or lacks a successor, so the fleet remembers its size. */
+export function withShrinking(layout: ClusterLayout): ClusterLayout {
+  const { fleet, now, target } = layout
+  const shrinks = now.holders.length >= USUAL_COPIES && target.length < USUAL_COPIES
+  return fleet !== undefined && shrinks ? { ...layout, fleet: { ...fleet, hasShrunk: true } } : layout
 }
 
 /** Returns the layout, or a refusal if the cluster clearly cannot reach its target. */

@@ -43,3 +43,11 @@ export function voterMajorityOfAll(layout: ClusterLayout): MemberQuorum {
 export function meetsAllElections({ voters }: Roles, members: MemberSet): boolean {
   return countIn(~members, voters) < majorityOf(voterCount(voters.length))
 }
+
+/**
+ * How many of the voters that `count` may fail before the others are a majority, which could change a fleet's members without them.
+ * Negative if the others are one already. Without a fleet, members change only on request.
+ */
+export function spareVoters({ fleet, now }: ClusterLayout, count: (voter: number) => boolean): number {
+  return fleet === undefined ? Infinity : now.voters.filter(count).length - Math.ceil(now.voters.length / 2)
+}
