@@ -109,6 +109,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       {
         paths: [
           'core/leader',
+          'core/model/paxos/journal.ts',
           'core/registers',
           'core/elections',
           'core/watch',

@@ -475,4 +475,12 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     breaks: 'a bounded read sees what was acknowledged before its bound',
     tests: ['stories/levels/bounded-reads.test.ts'],
   },
+  {
+    name: 'journal-outlives-tombstone',
+    file: 'core/tombstones/tombstone-gc.ts',
+    before: 'journal.some(({ changes }) => changes.has(key))',
+    after: 'false',
+    breaks: 'a new leader brings back no deleted key from the journal of transactions',
+    tests: ['stories/repair/journaled-deletes.test.ts'],
+  },
 ]

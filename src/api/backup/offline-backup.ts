@@ -8,11 +8,11 @@ import { compareKeys } from '../../core/base/key-order.ts'
 import { NO_BALLOT, isSameBallot } from '../../core/base/ballot.ts'
 import { wallOf } from '../../core/model/records/hybrid-time.ts'
 import { mergeRecords, versionsOf } from '../../core/model/records/merge.ts'
-import { decodeEntry, rebuild, SLOTS, type Unwritten } from '../../core/leader/journal.ts'
+import { rebuild, storedEntries, type Unwritten } from '../../core/model/paxos/journal.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { isLater } from '../../core/model/options/revision.ts'
 import { readLayout, type ClusterLayout } from '../../core/model/membership/layout.ts'
-import { isJournalKey, slotKey } from '../../core/model/records/journal-key.ts'
+import { isJournalKey } from '../../core/model/records/journal-key.ts'
 import type { RecordWrite, RegisterRecord, StoredRecord } from '../../core/model/records/record.ts'
 import { newestOf, UNWRITTEN } from '../../core/model/paxos/register-state.ts'
 import { droppedIn, registeredIn, type Registered } from '../../core/registry/registered-keyspaces.ts'
@@ -147,11 +147,9 @@ export class SurvivingKeyspace implements SavedKeyspace {
   #journal(): Map<string, Unwritten[]> {
     const found = new Map<string, Unwritten[]>()
     if (this.definition.leader !== true) return found
-    for (let slot = 0; slot < SLOTS; slot++) {
-      const copies = this.#storages.map((storage) => storage.read(this.#keyspace, slotKey(slot)))
-      const record = copies.reduce(mergeRecords, undefined)
-      if (record?.kind !== 'register' || record.state.value === null) continue
-      const { ballot, changes } = decodeEntry(record.state.value)
+    const merged = (key: string): StoredRecord | undefined =>
+      this.#storages.map((storage) => storage.read(this.#keyspace, key)).reduce(mergeRecords, undefined)
+    for (const { slot, ballot, changes } of storedEntries(merged)) {
       for (const [key, change] of changes) found.set(key, [...(found.get(key) ?? []), { slot, ballot, change }])
     }
     return found

@@ -7,7 +7,7 @@ import { decide } from '../model/paxos/change.ts'
 import { joinStates, splitState } from '../model/paxos/joined-registers.ts'
 import type { Decided } from '../registers/proposal.ts'
 import type { JournaledChange } from '../model/paxos/register-state.ts'
-import { encodeEntry } from './journal.ts'
+import { encodeEntry } from '../model/paxos/journal.ts'
 import type { LeaderCall, LeaderEntry } from './leader-entry.ts'
 
 const CALLS_MAX = 128

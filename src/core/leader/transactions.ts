@@ -3,7 +3,7 @@
  *
  * 1. A transaction waits until no round of its keys is under way and their states are known. They serve no other changes then.
  * 2. All transactions that are ready are applied, one after the other, and written to a free slot of the journal
- *    (journal.ts). Once that is chosen they are committed, after one round trip.
+ *    (paxos/journal.ts). Once that is chosen they are committed, after one round trip.
  * 3. Rounds of the keys write the changes to their registers. The slot is free when all have it.
  *
  * A new leader reads the journal before it serves any key. A commit whose outcome is unknown ends the term for the same
@@ -20,7 +20,7 @@ import type { Attempt, Verdict, Visible } from '../model/paxos/change.ts'
 import type { Decided, Proposal } from '../registers/proposal.ts'
 import { isExpired } from '../model/paxos/register-state.ts'
 import { isJournalKey, slotKey } from '../model/records/journal-key.ts'
-import { decodeEntry, rebuild, SLOTS, type Unwritten } from './journal.ts'
+import { decodeEntry, rebuild, SLOTS, type Unwritten } from '../model/paxos/journal.ts'
 import type { LeaderCall, LeaderEntry } from './leader-entry.ts'
 import { TransactionBatch } from './transaction-batch.ts'
 

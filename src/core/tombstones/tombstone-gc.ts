@@ -36,6 +36,7 @@ import { Sweep } from './sweep.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { awaitsDebtor } from '../model/membership/owed-writes.ts'
 import { QuietTime, type QuietTimeConfig } from './quiet-time.ts'
+import { storedEntries, type JournalEntry } from '../model/paxos/journal.ts'
 import { readIntact } from '../model/records/storage-view.ts'
 
 /** @internal The dependencies of tombstone garbage collection on its replica. */
@@ -86,6 +87,8 @@ export class TombstoneGc {
   readonly #grace: GracePeriod
   readonly #sweep: Sweep
   readonly #expired: ExpiredRegisters
+  /** By keyspace: the journal of transactions, decoded once for each input. */
+  readonly #journals = new Map<number, readonly JournalEntry[]>()
   #found: CollectionCandidate[] = []
   #round: CollectionRound | undefined
   #rounds = 0
@@ -212,6 +215,7 @@ export class TombstoneGc {
 
   #observe(now: Now): GracePeriod {
     this.#grace.observe(now)
+    if (this.#journals.size > 0) this.#journals.clear()
     return this.#grace
   }
 
@@ -280,6 +284,7 @@ export class TombstoneGc {
     const heldMs = this.#grace.heldMs(entry)
     // A call that began before keys moved could still read the copies on their old replicas.
     if (layout.next !== undefined || heldMs < this.#grace.holdMs) return undefined
+    if (this.#isJournaled(keyspace, key)) return undefined
     if (awaitsDebtor(layout, { keyspace, wallMs: this.#grace.steadyMs })) return undefined
     const list = placements.of(definition).listOf(key).replicas
     const replicas = list.filter((replica) => replica !== index)
@@ -351,10 +356,26 @@ export class TombstoneGc {
     return erased
   }
 
-  /** -1 if the record is not that tombstone, or is not due. */
+  /** -1 if the record is not that tombstone, is not due, or is still needed. */
   #tombstoneHeldMs({ keyspace, key, digest }: HeldKey, record: StoredRecord): number {
     const isSame = digestOf(record) === digest && isDead(record, this.#grace.steadyMs)
-    return isSame ? this.#grace.heldMs({ keyspace, key, record }) : -1
+    return isSame && !this.#isJournaled(keyspace, key) ? this.#grace.heldMs({ keyspace, key, record }) : -1
+  }
+
+  /**
+   * Whether a transaction in the journal may have changed the key. Only the tombstone's ballot keeps the next leader from applying
+   * that change again. The journal has the same replicas as the key, and all of them are asked.
+   */
+  #isJournaled(keyspace: number, key: string): boolean {
+    if (this.#owner.definitions.get(keyspace)?.leader !== true) return false
+    try {
+      const journal = this.#journals.get(keyspace) ?? [...storedEntries((slot) => this.#owner.read(keyspace, slot))]
+      this.#journals.set(keyspace, journal)
+      return journal.some(({ changes }) => changes.has(key))
+    } catch {
+      // A slot that cannot be read or decoded can have any key.
+      return true
+    }
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * The reserved keys of a keyspace with a leader, in which its journal of transactions is kept (leader/journal.ts).
+ * The reserved keys of a keyspace with a leader, in which its journal of transactions is kept (paxos/journal.ts).
  */
 const PREFIX = '\u{10ffff}tx'
 const FIRST_UNIT = PREFIX.charCodeAt(0)

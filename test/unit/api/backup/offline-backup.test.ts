@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Ballot } from '../../../../src/core/base/ballot.ts'
 import { EMPTY_CONTEXT } from '../../../../src/core/model/records/causal-context.ts'
 import { deltaOf } from '../../../../src/core/model/records/dotted-record.ts'
-import { encodeEntry } from '../../../../src/core/leader/journal.ts'
+import { encodeEntry } from '../../../../src/core/model/paxos/journal.ts'
 import {
   definitionFingerprint,
   type KeyspaceDefinition,

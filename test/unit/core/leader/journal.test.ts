@@ -1,7 +1,7 @@
 /** The journal of transactions: what is read back, and registers that lack some of it. */
 import { expect, test } from 'vitest'
 import type { Ballot } from '../../../../src/core/base/ballot.ts'
-import { decodeEntry, encodeEntry, rebuild, type Unwritten } from '../../../../src/core/leader/journal.ts'
+import { decodeEntry, encodeEntry, rebuild, type Unwritten } from '../../../../src/core/model/paxos/journal.ts'
 import { LeaderEntry, type LeaderCall } from '../../../../src/core/leader/leader-entry.ts'
 import { TransactionBatch } from '../../../../src/core/leader/transaction-batch.ts'
 import type { RegisterState } from '../../../../src/core/model/records/record.ts'

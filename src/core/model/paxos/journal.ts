@@ -6,12 +6,14 @@
  * finds it on one acceptor completes it, and one that overwrites a slot without having seen it has made it void.
  *
  * The changes reach the registers of the keys afterwards. Until then a leader that reads one of these registers adds its
- * journaled changes (`rebuild`). The ballot of a change shows whether the register already includes it.
+ * journaled changes (`rebuild`). The ballot of a change shows whether the register already includes it. A slot keeps its entry
+ * until it is used again, so the registers of its keys must not be collected before that.
  */
-import { compareBallots, type Ballot } from '../base/ballot.ts'
-import type { RegisterState } from '../model/records/record.ts'
-import { packValues, unpackValues } from '../model/paxos/joined-registers.ts'
-import { withJournaled, type JournaledChange } from '../model/paxos/register-state.ts'
+import { compareBallots, type Ballot } from '../../base/ballot.ts'
+import { slotKey } from '../records/journal-key.ts'
+import type { RegisterState, StoredRecord } from '../records/record.ts'
+import { packValues, unpackValues } from './joined-registers.ts'
+import { withJournaled, type JournaledChange } from './register-state.ts'
 
 /** Transactions that commit at the same time, or whose registers are still to be written, take a slot for each batch. */
 export const SLOTS = 4
@@ -45,6 +47,16 @@ export function decodeEntry(bytes: Uint8Array): JournalEntry {
     return [key, change] as const
   })
   return { ballot: { counter, proposer, step }, changes: new Map(changes) }
+}
+
+/** The entries in the slots that `read` returns, whether or not they were chosen. */
+export function* storedEntries(
+  read: (key: string) => StoredRecord | undefined,
+): Generator<JournalEntry & { readonly slot: number }> {
+  for (let slot = 0; slot < SLOTS; slot++) {
+    const record = read(slotKey(slot))
+    if (record?.kind === 'register' && record.state.value !== null) yield { slot, ...decodeEntry(record.state.value) }
+  }
 }
 
 /** A change that may be missing in the register of its key. */
