@@ -59,7 +59,7 @@ describe('the command line of a campaign', () => {
   test.for([
     [
       ['everybody'],
-      /no target "everybody": use seat, lock, leader, registers, all, members, deploys, growth or addition/,
+      /no target "everybody": use seat, lock, leader, registers, all, members, deploys, kubernetes, growth, addition or quorums/,
     ],
     [['seat', 'lock'], /unexpected argument "lock"/],
     [['--kills', 'many'], /--kills is "many": use a whole number from 0/],

@@ -96,7 +96,8 @@ describe('leaders and locks', () => {
 
   test('disks are lost again and again: every promise holds, and those who lost theirs elect again', () => {
     let again = 0
-    for (let seed = FIRST; seed < FIRST + BLOCK; seed++) {
+    // Only about one run in five has an election in a term above the floor of a voter that has lost its disk.
+    for (let seed = FIRST; seed < FIRST + 3 * BLOCK; seed++) {
       const nemesis = { classes: ['wipe', 'partition', 'pause'] } as const
       const keyspace = { n: 3, r: 2, w: 2 }
       const run = simulate({ seed, replicas: 3, keyspace, nemesis, leadership: {}, workload: LEADER_WORKLOAD })

@@ -118,8 +118,10 @@ describe('three regions', () => {
         expect(calls.strict).toBeGreaterThan(20)
         expect(calls.strict).toBe(calls.ms.length)
         expect(calls.failed).toBe(0)
-        expect(median(calls)).toBeLessThan(LOCAL_MS)
       }
+      // A replica answers only with what is on its disk, so a read beside a write can wait for the rest of a flush.
+      expect(median(before)).toBeLessThan(LOCAL_MS + (run.drawn.cluster.hosts[0]?.flushMs ?? 0) / 2)
+      expect(median(after)).toBeLessThan(LOCAL_MS)
       const writes = callsOf(run, 'put', region)
       expect(median(writes.before)).toBeGreaterThan(2 * 0.4 * FAR_MS)
       // One message in five thousand between regions takes longer than a call does, and a write crosses all of them.
