@@ -2,7 +2,13 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { parseLayout, presentIn, setOf, type ClusterLayout } from '../../../../src/core/model/membership/layout.ts'
+import {
+  hasRole,
+  parseLayout,
+  presentIn,
+  setOf,
+  type ClusterLayout,
+} from '../../../../src/core/model/membership/layout.ts'
 import { MEMBERS_MAX } from '../../../../src/core/model/membership/member-set.ts'
 import { indexOf, membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import { inEffect } from '../../../../src/core/model/membership/placement.ts'
@@ -47,9 +53,11 @@ class Cluster {
   /** A process starts and asks to be a member. */
   start(id: string, zone = ''): string {
     const verdict = this.request({ kind: 'add', id, zone, url: `ws://${id}`, isSpare: true, urls: [] })
-    return verdict === 'granted'
-      ? this.request({ kind: 'record', id, incarnation: 7, replacementNumber: 0, isFirst: true })
-      : verdict
+    return verdict === 'granted' ? this.record(id) : verdict
+  }
+
+  record(id: string): string {
+    return this.request({ kind: 'record', id, incarnation: 7, replacementNumber: 0, isFirst: true })
   }
 
   started(letters: string): this {
@@ -104,6 +112,11 @@ test('any targets, at any step, while any members are down: the last one that wa
       }
       cluster.situation = {}
       for (const id of wanted) if (indexOf(cluster.layout, id) < 0) cluster.start(id)
+      // An initial member records its incarnation once it has no role, as Reconfiguration does.
+      cluster.go()
+      for (const id of wanted) {
+        if (!hasRole(cluster.layout, indexOf(cluster.layout, id))) cluster.record(id)
+      }
       expect(cluster.go()).toBe('settled')
       expect(cluster.ids().split('').toSorted().join('')).toBe(wanted)
     },
