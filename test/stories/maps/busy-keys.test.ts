@@ -343,6 +343,20 @@ test.for(['held', 'with another timeout', 'beside keys with the same hash'])(
     ),
 )
 
+test.for([{}, { conflicts: 'lww' }] as const)(
+  'sets that wait for the opening of a map with %o: fold, and keep their order',
+  (options) =>
+    withMap({}, async (_, { stores, world: { network } }) => {
+      const map = (stores[0] as (typeof stores)[number]).map<string>('unopened', options)
+      const before = network.sentBytes
+      const written = upTo(20).map((n) => map.set('k', `${n}`.padEnd(10_000)))
+      expect(Number(await map.get('k'))).toBe(20)
+      await Promise.all(written)
+      expect(network.sentBytes - before).toBeLessThan(150_000)
+      expect((await map.details('k')).siblings.map(Number)).toEqual([20])
+    }),
+)
+
 describe('folded sets', () => {
   test('a hundred at once: send few values, and the last one stays with its expiry', () =>
     withMap({}, async (map, { world: { network } }) => {
