@@ -15,7 +15,7 @@ export const SLOW = {
     'stories/levels/!(quorum-systems)',
     'stories/links/{copies,distance,links}',
     'stories/locks/majority',
-    'stories/maps/{bulk-calls,busy-keys,promises,scan-cost,updates}',
+    'stories/maps/{bulk-calls,busy-keys,promises,scan-cost,updates,write-order}',
     'stories/members/{adding,members,moved-keys,moves,receipts,replacing-with-maps,reused-id,voter-leaves}',
     'stories/repair/{empty-cluster,growth,journaled-deletes,returns,unflushed-dots}',
     'stories/status/questions',

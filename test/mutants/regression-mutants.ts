@@ -483,4 +483,12 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     breaks: 'a new leader brings back no deleted key from the journal of transactions',
     tests: ['stories/repair/journaled-deletes.test.ts'],
   },
+  {
+    name: 'open-handle-overtakes',
+    file: 'api/calls/opening-order.ts',
+    before: 'keys.some((key) => last.has(key))',
+    after: 'false',
+    breaks: 'a write through an open handle follows an earlier one whose handle opens',
+    tests: ['stories/maps/write-order.test.ts'],
+  },
 ]

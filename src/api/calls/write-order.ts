@@ -28,7 +28,8 @@ interface Waiter {
   readonly start: () => void
 }
 
-const WAIT_SHARE = 1 / 2
+/** A write waits for earlier ones for at most this share of its time. */
+export const WAIT_SHARE: number = 1 / 2
 
 export class WriteOrder implements HeldWrites {
   readonly queues: CallQueues = new CallQueues((key) => this.#advance(key))
@@ -37,6 +38,7 @@ export class WriteOrder implements HeldWrites {
   /** The writes of several steps that are in no queue. */
   readonly #underWay = new Map<string, { readonly group: string | undefined; count: number }>()
   readonly #waiting = new Map<string, Set<Waiter>>()
+  #isEarlierCall = false
 
   constructor(gate: CallGate, { inFlightMax }: { readonly inFlightMax: number }) {
     this.#gate = gate
@@ -52,8 +54,23 @@ export class WriteOrder implements HeldWrites {
     return false
   }
 
+  /** Whether a write of the key could have to wait. */
+  isBusy(key: string): boolean {
+    return this.#waiting.has(key) || this.#underWay.has(key) || this.queues.has(key)
+  }
+
   isInFunction(key: string): boolean {
-    return this.queues.some(key, ({ allowance }) => allowance.isInFunction)
+    return !this.#isEarlierCall && this.queues.some(key, ({ allowance }) => allowance.isInFunction)
+  }
+
+  /** Begins a write that was called while no function of its keys ran. It waits for one that has started since. */
+  asEarlierCall<Out>(write: () => Out): Out {
+    this.#isEarlierCall = true
+    try {
+      return write()
+    } finally {
+      this.#isEarlierCall = false
+    }
   }
 
   wait<Out>(key: string, kind: WriteKind, { signal, leftMs }: Allowance, write: () => Promise<Out>): Promise<Out> {

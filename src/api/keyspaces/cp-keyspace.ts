@@ -75,14 +75,14 @@ import { RegisterPaging } from './register-paging.ts'
 export interface CpKeyspaceConfig extends KeyspaceConfig {
   /** Returns the last known leader. */
   readonly leader: () => Leader | undefined
-  /** @internal Shared by the handles of the keyspace. */
-  readonly order: () => WriteOrder
 }
 
 const SETTLE_FIRST = "repeat the transaction only if the error's settle() reports cannot-land"
 /** An update with a plain function. The core keeps the order among those. */
 const PLAIN_UPDATE: WriteKind = { joinsQueue: true, group: 'update' }
 const KEEPING_WRITE: WriteKind = { group: 'update' }
+/** A conditional write that reads the expiry time first. All later writes wait for it. */
+const READING_WRITE: WriteKind = { group: 'read' }
 const WRITE: WriteKind = {}
 const LEVELS: ReadonlySet<unknown> = new Set(['linearizable', 'stale'])
 
@@ -173,7 +173,7 @@ export class CpKeyspace<V = unknown> {
         options,
         allowance,
       })
-      return this.#asAttempt(key, options, updated as Promise<Updated<V>>)
+      return this.asAttempt(key, options, updated as Promise<Updated<V>>)
     })
   }
 
@@ -432,7 +432,7 @@ export class CpKeyspace<V = unknown> {
     const options = optionsOf(given, CHANGE_FIELDS, 'a change')
     const isUpdate = options.ttlMs === 'keep' && value !== null && options.ifRevision === undefined
     const waits = this.#order.holds(key, isUpdate ? KEEPING_WRITE : WRITE)
-    return this.#asAttempt(
+    return this.asAttempt(
       key,
       options,
       waits ? this.#writeLater(key, value, options) : this.#write(key, value, options),
@@ -445,8 +445,8 @@ export class CpKeyspace<V = unknown> {
     return this.#order.wait(key, WRITE, allowance, () => this.#write(key, value, { ...options, ...allowance.left }))
   }
 
-  /** Like `asAttempt`, with errors that can be settled. */
-  #asAttempt<T>(key: string, { operation }: UpdateOptions, write: Promise<T>): Promise<T> {
+  /** @internal Like the function `asAttempt`, with errors that can be settled. */
+  asAttempt<T>(key: string, { operation }: UpdateOptions, write: Promise<T>): Promise<T> {
     if (operation === undefined) return write
     const settle = (): Promise<Settled> =>
       whenOpen(this.#config, NOTHING, (keyspace) => this.#settle(keyspace, key, operation))
@@ -468,10 +468,11 @@ export class CpKeyspace<V = unknown> {
     }
     // The condition on the revision also covers the expiry time.
     const allowance = new Allowance(options, this.#config)
-    return this.#read(key, allowance.left).then(({ expiresAt }) => {
+    const written = this.#read(key, allowance.left).then(({ expiresAt }) => {
       const set = { kind: 'set', value, ifRevision, expires: expiresAt?.getTime() } as const
       return this.#change(where, set, { ...options, ...allowance.left, ttlMs: Infinity })
     })
+    return this.#order.track(key, READING_WRITE, written)
   }
 
   #change<T>(

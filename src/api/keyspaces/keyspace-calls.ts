@@ -21,6 +21,7 @@ import {
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
+import type { WriteOrder } from '../calls/write-order.ts'
 import type { Looking } from './keyspace-finder.ts'
 import type { Session } from './session.ts'
 import { SessionReads } from './session-reads.ts'
@@ -37,6 +38,10 @@ export interface KeyspaceConfig {
   readonly open: () => Promise<Keyspace>
   /** The keyspace, once open. */
   readonly opened: () => Keyspace | undefined
+  /** @internal The result of `open`, if a call has asked for it. */
+  readonly opening: () => Promise<Keyspace> | undefined
+  /** @internal Shared by the handles of the keyspace. */
+  readonly order: () => WriteOrder
   readonly newOperation: (keyspace: Keyspace, key: string) => OperationId
   /** The change feeds that the watchers of this process share. */
   readonly feeds: Feeds

@@ -13,7 +13,7 @@ import { encodeValue } from '../values/value-codec.ts'
 import { whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 
 /** A call with no more keys starts their writes itself. */
-const FEW_KEYS = 128
+export const FEW_KEYS = 128
 /** The timeout of a write counts from its start, so it waits for only this share of it. */
 const WAIT_TIMEOUTS = 0.1
 

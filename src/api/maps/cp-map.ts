@@ -66,6 +66,11 @@ export class CpMap<V> implements MapBackend<V> {
     return (await this.#keyspace.update(key, change, options)).value as V
   }
 
+  /** @internal */
+  asAttempt<T>(key: string, operation: string, write: Promise<T>): Promise<T> {
+    return this.#keyspace.asAttempt(key, { operation }, write)
+  }
+
   setIfAbsent(key: string, value: V, given: MapSetOptions): Promise<boolean> {
     const options = optionsOf(given, ['ttlMs', 'operation', ...DELETE_FIELDS], 'a write')
     return isApplied(this.#keyspace.put(key, value, { ...options, ifRevision: 0 }))

@@ -43,6 +43,7 @@ import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
+import { OpeningOrder } from '../calls/opening-order.ts'
 import { WriteOrder } from '../calls/write-order.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
 import { placementWarnings } from '../status/placement-warnings.ts'
@@ -109,11 +110,13 @@ export class KeyspaceHandles {
   readonly #maps = new Map<string, MapMemory>()
   #contexts: WriteContexts | undefined
   readonly #usages = new RecentMap<string, Usage>(USAGES_MAX)
-  readonly #cpOrders = new Map<string, WriteOrder>()
+  readonly #orders = new Map<string, WriteOrder>()
+  readonly #turns: OpeningOrder
   readonly #feeds: Feeds
 
   constructor(parts: HandleParts) {
     this.#parts = parts
+    this.#turns = new OpeningOrder(parts.gate, (name) => this.#orderOf(name))
     this.#feeds = new Feeds(parts.gate, { clusterId: parts.clusterId, epoch: parts.membership.epoch })
   }
 
@@ -192,7 +195,8 @@ export class KeyspaceHandles {
   #typed<V>(request: Request, defaults?: CallDefaults): AnyTyped<V> {
     const { coordinator } = this.#parts
     const type = request.named.type as Datatype
-    return typedKeyspace<V>({ ...this.#config(request), type, coordinator, session: undefined, ...defaults })
+    const turns = this.#turns
+    return typedKeyspace<V>({ ...this.#config(request), type, coordinator, turns, session: undefined, ...defaults })
   }
 
   map<V>(name: string, options: MapOptions<V> | TypedKeyspaceOptions | undefined): ReplicatedMap<V> | AnyTyped<V> {
@@ -219,13 +223,14 @@ export class KeyspaceHandles {
     const { resolve } = others as KeyspaceOptions<V>
     const backend = this.#backendFor(request, { resolve, level: apLevel, readFirst })
     const copierUntilOpen = (): Copier | undefined =>
-      backend.isKnown() ? undefined : (value) => copyOfValue(value, valueBytesMax)
+      backend.isOpen() && this.#turns.isIdle(name) ? undefined : (value) => copyOfValue(value, valueBytesMax)
     const settings = {
       inFlightMax,
       storeMs: timeoutMs,
       level,
       maxStaleMs,
       copierUntilOpen,
+      turns: this.#turns,
       reader: backend.reader,
       gate: this.#parts.gate,
     }
@@ -237,7 +242,9 @@ export class KeyspaceHandles {
     const backendIn = (mode: NamedOptions['mode'], config: CpKeyspaceConfig): MapBackend<V> =>
       mode === 'cp' ? new CpMap(new CpKeyspace<V>(config)) : this.#apMap(config, own)
     const { named, adopts = false } = request
-    let known = named.mode === undefined ? undefined : backendIn(named.mode, this.#config(request))
+    /** A map that names its mode has a backend before it is open. */
+    const early = named.mode === undefined ? undefined : this.#config(request)
+    let known = early && backendIn(named.mode, early)
     let asked: Promise<MapBackend<V>> | undefined
     /** The last read that looks for the keyspace. A write does not overtake it. */
     let looking: Promise<unknown> | undefined
@@ -287,7 +294,7 @@ export class KeyspaceHandles {
       looked.then(forget, forget)
       return looked
     }
-    return { get, reader, isKnown: () => known !== undefined }
+    return { get, reader, isOpen: () => (early === undefined ? known : early.opened()) !== undefined }
   }
 
   #apMap<V>(config: KeyspaceConfig, own: OwnOptions<V>): ApMap<V> {
@@ -324,9 +331,10 @@ export class KeyspaceHandles {
       limits,
       open: () => this.#open(request, opening),
       opened: () => opening.opened,
+      opening: () => opening.opening,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, gate.now),
       feeds: this.#feeds,
-      order: () => this.#cpOrderOf(request.name),
+      order: () => this.#orderOf(request.name),
       timeouts: { handleMs: request.local.timeoutMs ?? limits.timeoutMs, storeMs: limits.timeoutMs },
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
@@ -336,9 +344,9 @@ export class KeyspaceHandles {
     }
   }
 
-  #cpOrderOf(name: string): WriteOrder {
-    let order = this.#cpOrders.get(name)
-    if (order === undefined) this.#cpOrders.set(name, (order = new WriteOrder(this.#parts.gate, this.#parts.limits)))
+  #orderOf(name: string): WriteOrder {
+    let order = this.#orders.get(name)
+    if (order === undefined) this.#orders.set(name, (order = new WriteOrder(this.#parts.gate, this.#parts.limits)))
     return order
   }
 
@@ -461,7 +469,7 @@ interface LazyBackend<V> {
   readonly get: () => MapBackend<V> | Promise<MapBackend<V>>
   /** As `MapSettings.reader`. */
   readonly reader: (looking: Looking) => MapBackend<V> | Promise<MapBackend<V>>
-  readonly isKnown: () => boolean
+  readonly isOpen: () => boolean
 }
 
 /** Whether the handle names an option that is registered, so that its reads create the keyspace too. */

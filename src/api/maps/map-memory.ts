@@ -2,7 +2,6 @@
  * The state of a map between calls: the contexts of its writes, and the calls that wait for each key.
  */
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
-import type { WriteOrder } from '../calls/write-order.ts'
 import type { FoldedWrites } from './folded-writes.ts'
 import type { WriteContexts } from './write-contexts.ts'
 
@@ -11,8 +10,7 @@ type Stored = { readonly records: number }
 
 export class MapMemory {
   readonly #contexts: WriteContexts
-  /** These two are made by the first handle. */
-  order: WriteOrder | undefined
+  /** The first handle makes it. */
   writes: FoldedWrites | undefined
   /** The number of sets and deletes in the queue of each key. */
   readonly #queuedWrites = new Map<string, number>()

@@ -14,6 +14,7 @@ import { checkTimeout, type CpKeyspaceOptions, type KeyspaceOptions } from '../.
 import { CallName, errorOfCall, ownFunction } from '../calls/call-errors.ts'
 import {
   afterOpening,
+  asAttempt,
   checked,
   declaredLike,
   givenUpAfter,
@@ -22,6 +23,7 @@ import {
   NOTHING,
   type ApHandleOptions,
   type CallOptions,
+  type DefaultTimeouts,
   type GetOptions,
   type LookOptions,
   type PutManyOptions,
@@ -29,6 +31,7 @@ import {
   type ScanOptions,
   type TransactOptions,
 } from '../calls/call-options.ts'
+import type { OpeningOrder } from '../calls/opening-order.ts'
 import { called } from '../calls/tickets.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
@@ -47,7 +50,7 @@ import {
 } from '../keyspaces/watch.ts'
 import { changesOfValues, watchValues, type MapEvent, type MapFound } from './watch-values.ts'
 import { readLevelOf, type Level } from '../../core/model/quorum/level.ts'
-import { BatchValue, type BatchWrite } from '../keyspaces/write-many.ts'
+import { BatchValue, FEW_KEYS, type BatchWrite } from '../keyspaces/write-many.ts'
 
 /**
  * The options of a keyspace. If `mode` is omitted, an existing map keeps its registered mode, and a new map gets `ap`.
@@ -119,6 +122,8 @@ export interface MapBackend<V> {
   /** These two only in a CP keyspace. */
   setIfAbsent?(key: string, value: V, options: MapSetOptions): Promise<boolean>
   getAndDelete?(key: string, options: MapSetOptions): Promise<V | undefined>
+  /** @internal Leaves a retry in doubt if it fails before it has reached the backend. */
+  asAttempt?<T>(key: string, operation: string, write: Promise<T>): Promise<T>
   transact(
     keys: readonly string[],
     change: TransactionChange<V>,
@@ -142,10 +147,12 @@ export interface MapSettings {
   /** The bound of reads that name no level. */
   readonly maxStaleMs?: number | undefined
   /**
-   * Returns a function while calls have to wait for the mode of the keyspace. They copy their arguments with it, since the
+   * Returns a function while calls may have to wait for a handle to open. They copy their arguments with it, since the
    * caller may change those as soon as the call has returned.
    */
   readonly copierUntilOpen?: () => Copier | undefined
+  /** @internal */
+  readonly turns?: OpeningOrder
   /** @internal The backend for one call that must not create the keyspace. That of an absent one reads no keys. */
   readonly reader?: (looking: Looking) => unknown
   /** @internal Ends the bounded reads from before a call that has emptied keys. */
@@ -155,7 +162,18 @@ export interface MapSettings {
 export type Copier = <T>(value: T) => T
 
 type Later<V> = MapBackend<V> | Promise<MapBackend<V>>
+type Run<V, Options, Out> = (backend: MapBackend<V>, left: Options) => Promise<Out>
 type Listing = 'entries' | 'keys' | 'values'
+type Pairs = Iterable<readonly [key: string, value: unknown]>
+/** A call takes a function, or pairs in place of a key, or a CP map. That last kind must not create an AP map. */
+type Takes = 'function' | 'pairs' | 'cp'
+
+/** The limits of a call that waits for a handle to open. */
+interface Wait<Options> extends CallOptions, RetryOptions {
+  readonly timeouts: DefaultTimeouts
+  /** The options as they were at the call, with the time that is left. */
+  readonly optionsWith: (leftMs: number) => Options
+}
 
 const NO_VALUE = 'a value is undefined: use null, or delete the key'
 
@@ -216,17 +234,18 @@ export class ReplicatedMap<V = unknown> {
   set<_L extends Level>(key: string, value: V, options?: MapSetOptions & RetryOptions): Promise<Receipt> {
     return called('set', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
-      if (this.#known !== undefined) return this.#known.write(key, value, this.#leveled(options, 'write'))
       const copy = this.#settings.copierUntilOpen?.()
+      if (this.#known !== undefined && copy === undefined)
+        return this.#known.write(key, value, this.#leveled(options, 'write'))
       const given = copy === undefined ? value : copy(value)
-      return this.#run(options, (backend, left) => backend.write(key, given, this.#leveled(left, 'write')))
+      return this.#write(key, options, (backend, left) => backend.write(key, given, this.#leveled(left, 'write')))
     })
   }
 
   /** Deletes a key, whether it exists or not. */
   delete<_L extends Level>(key: string, options?: MapSetOptions & RetryOptions): Promise<Receipt> {
     return called('delete', this, key, () =>
-      this.#run(options, (backend, left) => backend.write(key, undefined, this.#leveled(left, 'write'))),
+      this.#write(key, options, (backend, left) => backend.write(key, undefined, this.#leveled(left, 'write'))),
     )
   }
 
@@ -242,7 +261,7 @@ export class ReplicatedMap<V = unknown> {
     return called('setIfAbsent', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
       const given = this.#settings.copierUntilOpen?.()?.(value) ?? value
-      return this.#runInCp(options, (backend, left) => backend.setIfAbsent?.(key, given, left) ?? needsCp())
+      return this.#write(key, options, (backend, left) => backend.setIfAbsent?.(key, given, left) ?? needsCp(), 'cp')
     })
   }
 
@@ -255,10 +274,12 @@ export class ReplicatedMap<V = unknown> {
     options: Pick<MapSetOptions, 'fence' | 'timeoutMs' | 'signal'> = NOTHING,
   ): Promise<V | undefined> {
     return called('getAndDelete', this, key, () =>
-      this.#runInCp(options, (backend, left) => backend.getAndDelete?.(key, left) ?? needsCp()).then((value) => {
-        this.#settings.gate?.emptied({ keyspace: this, key, isPrefix: false })
-        return value
-      }),
+      this.#run(options, (backend, left) => backend.getAndDelete?.(key, left) ?? needsCp(), this.#reader()).then(
+        (value) => {
+          this.#settings.gate?.emptied({ keyspace: this, key, isPrefix: false })
+          return value
+        },
+      ),
     )
   }
 
@@ -285,7 +306,12 @@ export class ReplicatedMap<V = unknown> {
         const own = write.kind === 'set' ? { ...write, value: copy(write.value) } : write
         return [key, new BatchValue(own) as V] as const
       })
-      return this.#run(undefined, (backend) => backend.setMany(pairs, this.#leveled(undefined, 'write')))
+      return this.#write(
+        pairs,
+        undefined,
+        (backend) => backend.setMany(pairs, this.#leveled(undefined, 'write')),
+        'pairs',
+      )
     })
   }
 
@@ -337,10 +363,10 @@ export class ReplicatedMap<V = unknown> {
     return called('update', this, key, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? ownFunction(change) : givenUpAfter(this.#timeoutMs, ownFunction(change))
-      return this.#run(
+      return this.#write(
+        key,
         options,
         (backend, left) => backend.update(key, declaredLike(change, made), this.#leveled(left, 'write')),
-        this.#known ?? this.#backend(),
         'function',
       )
     })
@@ -359,9 +385,10 @@ export class ReplicatedMap<V = unknown> {
     return called('transact', this, undefined, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
+      const given = this.#copyOf(keys)
       return this.#run(
         options,
-        (backend, left) => backend.transact(keys, declaredLike(change, made), left),
+        (backend, left) => backend.transact(given, declaredLike(change, made), left),
         this.#reader(),
         'function',
       )
@@ -371,8 +398,7 @@ export class ReplicatedMap<V = unknown> {
   /** Reads many keys, and resolves to a `Map` of those that exist. The call resolves even if some keys fail: see `MapValues`. */
   getMany<_L extends Level>(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
     return called('getMany', this, undefined, () => {
-      const waits = this.#settings.copierUntilOpen?.() !== undefined
-      const given = waits && Array.isArray(keys) ? [...(keys as readonly string[])] : keys
+      const given = this.#copyOf(keys)
       return this.#read(options, (backend, left) => backend.getMany(given, this.#leveled(left, 'read')))
     })
   }
@@ -393,7 +419,12 @@ export class ReplicatedMap<V = unknown> {
         const { keys, values } = checkPairs(given)
         return keys.map((key, index) => [key, copy(values[index] as V)] as const)
       })
-      return this.#run(options, (backend, left) => backend.setMany(pairs, this.#leveled(left, 'write')))
+      return this.#write(
+        pairs,
+        options,
+        (backend, left) => backend.setMany(pairs, this.#leveled(left, 'write')),
+        'pairs',
+      )
     })
   }
 
@@ -470,6 +501,11 @@ export class ReplicatedMap<V = unknown> {
   async *#pages(options: MapRangeOptions | undefined, method: Listing): AsyncGenerator<Iterable<MapEntry<V>>> {
     try {
       const backend = await this.#reader(this.#lookingFor(options, 'scan'))
+      // A scan waits for an earlier `setMany`, which may begin only when the handle is open.
+      if (this.#settings.turns?.isIdle(this.name) === false) {
+        const opening = backend.source.config.opening()?.then(() => backend)
+        if (opening !== undefined) await this.#run(options, async () => {}, opening)
+      }
       yield* backend.pages(this.#leveled(options, 'scan'), method === 'keys' ? method : undefined)
     } catch (error) {
       throw errorOfCall(error, new CallName(method, this))
@@ -525,44 +561,71 @@ export class ReplicatedMap<V = unknown> {
     return this.#run(options, run, this.#reader(this.#lookingFor(options, 'read')))
   }
 
-  /** For a call that an AP map refuses, and that therefore must not create one. */
-  #runInCp<T, Options extends CallOptions>(
-    options: Options,
-    run: (backend: MapBackend<V>, left: Options) => Promise<T>,
-  ): Promise<T> {
-    return this.#run(options, run, this.#reader())
+  #copyOf(keys: readonly string[]): readonly string[] {
+    return this.#known === undefined && Array.isArray(keys) ? [...(keys as readonly string[])] : keys
   }
 
   /** Looking up the registered definition counts towards the call's timeout, and its signal aborts it. */
   #run<T, Options extends CallOptions | undefined>(
     options: Options,
-    run: (backend: MapBackend<V>, left: Options) => Promise<T>,
-    backend = this.#known ?? this.#backend(),
-    takes?: 'function',
+    run: Run<V, Options, T>,
+    backend: Later<V>,
+    takes?: Takes,
   ): Promise<T> {
     if (!(backend instanceof Promise)) return run((this.#known = backend), options)
-    const { signal, timeoutMs } = checked((): CallOptions => ({ ...(options ?? NOTHING) }))
-    const handleMs = this.#timeoutMs
-    const limits = {
-      signal: signal instanceof AbortSignal ? signal : undefined,
-      timeoutMs: typeof timeoutMs === 'number' ? timeoutMs : undefined,
+    const wait = this.#waitOf(options, takes)
+    return afterOpening(backend, wait, wait.timeouts, (opened, leftMs) => run(opened, wait.optionsWith(leftMs)))
+  }
+
+  /** As `#run`, but behind the earlier writes of its key, or of the keys of its pairs, that wait for a handle. */
+  #write<T, Options extends CallOptions | undefined>(
+    target: string | Pairs,
+    options: Options,
+    run: Run<V, Options, T>,
+    takes?: Takes,
+  ): Promise<T> {
+    const { turns, copierUntilOpen } = this.#settings
+    const mayWait = turns !== undefined && copierUntilOpen?.() !== undefined
+    const backend = takes === 'cp' ? this.#reader() : (this.#known ?? this.#backend())
+    if (!mayWait) return this.#run(options, run, backend, takes)
+    const keys = takes === 'pairs' ? Array.from(target as Pairs, ([key]) => key) : [target as string]
+    const written = { keyspace: this.name, keys }
+    const wait = this.#waitOf(options, takes)
+    const { operation } = wait
+    // In a large call, the time of each key counts from its own start.
+    const begin = (opened: MapBackend<V>, leftMs: number): Promise<T> =>
+      run(opened, wait.optionsWith(keys.length > FEW_KEYS ? (wait.timeoutMs ?? this.#timeoutMs) : leftMs))
+    if (backend instanceof Promise) return asAttempt(operation, turns.inTurn(written, backend, wait, begin))
+    const { config } = backend.source
+    const keyspace = config.opened()
+    if (turns.holds(written) || (keyspace === undefined && keys.some((key) => config.order().isBusy(key)))) {
+      const held = turns.inTurn(written, keyspace ?? config.open(), wait, (_, leftMs) => begin(backend, leftMs))
+      return operation === undefined ? held : (backend.asAttempt?.(keys[0] as string, operation, held) ?? held)
     }
-    return afterOpening(
-      backend,
-      limits,
-      { handleMs, storeMs: this.#settings.storeMs ?? handleMs },
-      (opened, leftMs) => {
+    // No write is ahead, so the backend can refuse invalid arguments at once, before it opens the keyspace.
+    const outcome = this.#run(options, run, backend)
+    const opening = keyspace === undefined ? config.opening() : undefined
+    if (opening !== undefined) turns.track(written, opening, wait.timeouts, outcome)
+    return outcome
+  }
+
+  #waitOf<Options extends CallOptions | undefined>(options: Options, takes: Takes | undefined): Wait<Options> {
+    const given = checked((): CallOptions & RetryOptions => ({ ...(options ?? NOTHING) }))
+    const { signal, timeoutMs, operation } = given
+    if (timeoutMs !== undefined) checkTimeout(timeoutMs)
+    const handleMs = this.#timeoutMs
+    return {
+      signal: signal instanceof AbortSignal ? signal : undefined,
+      timeoutMs,
+      operation: typeof operation === 'string' ? operation : undefined,
+      timeouts: { handleMs, storeMs: this.#settings.storeMs ?? handleMs },
+      optionsWith: (leftMs) => {
         // The backend refuses what is no object, and a copy would lose inherited options.
-        if (options !== undefined && Object.getPrototypeOf(options ?? 0) !== Object.prototype)
-          return run(opened, options)
-        if (timeoutMs !== undefined) checkTimeout(timeoutMs)
+        if (options !== undefined && Object.getPrototypeOf(options ?? 0) !== Object.prototype) return options
         const isDefault = takes === 'function' && timeoutMs === undefined
-        return run(
-          opened,
-          (isDefault ? havingSpent(options, handleMs - leftMs) : { ...options, timeoutMs: leftMs }) as Options,
-        )
+        return (isDefault ? havingSpent(given, handleMs - leftMs) : { ...given, timeoutMs: leftMs }) as Options
       },
-    )
+    }
   }
 }
 

@@ -343,7 +343,7 @@ test.for(['held', 'with another timeout', 'beside keys with the same hash'])(
     ),
 )
 
-test.for([{}, { conflicts: 'lww' }] as const)(
+test.for([{ mode: 'ap' }, { conflicts: 'lww' }] as const)(
   'sets that wait for the opening of a map with %o: fold, and keep their order',
   (options) =>
     withMap({}, async (_, { stores, world: { network } }) => {

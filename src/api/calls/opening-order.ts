@@ -1,0 +1,183 @@
+/**
+ * Keeps the writes of one key in the order of their calls while handles open.
+ *
+ * Each set of options opens by itself, so a write through an open handle would overtake one through a new handle. A write whose
+ * handle opens therefore takes a turn, and so does each later write of its keys. A turn ends as soon as its write has begun, and
+ * `WriteOrder` takes over from there. When a write has waited for half of its time, all those of its keyspace start whose
+ * handles are open.
+ */
+import { bound } from '../../runtime/async-context.ts'
+import type { CallGate } from '../../runtime/calls/call-gate.ts'
+import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
+import { onAbort } from '../../runtime/system/abort-signals.ts'
+import { clearTimeout, performance, setTimeout } from '../../runtime/system/timers.ts'
+import { afterOpening, type CallOptions, type DefaultTimeouts } from './call-options.ts'
+import { abortedWrite } from './call-queues.ts'
+import { WAIT_SHARE, type WriteOrder } from './write-order.ts'
+
+/** The keys of one write. */
+export interface WrittenKeys {
+  readonly keyspace: string
+  readonly keys: readonly string[]
+}
+
+/** The place of one write. It keeps that place until those ahead have left, even if the write has failed. */
+interface Turn extends WrittenKeys {
+  /** Whether the function of an update of one of its keys was running at the call. */
+  readonly isInFunction: boolean
+  /** The number of turns directly ahead, and the turns directly behind. */
+  ahead: number
+  readonly behind: Turn[]
+  /** Set while its handle is open and it waits for those ahead. */
+  start: (() => void) | undefined
+  /** Whether its write has begun or failed. */
+  isOver: boolean
+}
+
+export class OpeningOrder implements HeldWrites {
+  readonly #gate: CallGate
+  readonly #orderOf: (keyspace: string) => WriteOrder
+  /** In the order of the calls. */
+  readonly #turns = new Set<Turn>()
+  /** By keyspace and key: the latest turn. */
+  readonly #last = new Map<string, Map<string, Turn>>()
+  #held = 0
+  #isStarting = false
+
+  constructor(gate: CallGate, orderOf: (keyspace: string) => WriteOrder) {
+    this.#orderOf = orderOf
+    this.#gate = gate
+  }
+
+  isIdle(keyspace: string): boolean {
+    return this.#last.size === 0 || !this.#last.has(keyspace)
+  }
+
+  /** Whether an earlier write of one of the keys has not begun. */
+  holds({ keyspace, keys }: WrittenKeys): boolean {
+    const last = this.#last.get(keyspace)
+    return last !== undefined && this.#gate.isCallable && keys.some((key) => last.has(key))
+  }
+
+  /** Takes a turn for a write that waits for this opening by itself. */
+  track(written: WrittenKeys, opening: Promise<unknown>, timeouts: DefaultTimeouts, outcome: Promise<unknown>): void {
+    const turn = this.#take(written)
+    const end = (): void => this.#end(turn)
+    // The write waits in the same way, so it goes on just before this.
+    afterOpening(opening, {}, timeouts, async () => end()).catch(end)
+    outcome.catch(end)
+  }
+
+  /** As `afterOpening`, but `run` also waits for the earlier writes of the keys to begin. An open handle needs no promise. */
+  inTurn<Opened, Out>(
+    written: WrittenKeys,
+    opening: Opened | Promise<Opened>,
+    limits: CallOptions & { readonly timeouts: DefaultTimeouts },
+    run: (opened: Opened, leftMs: number) => Promise<Out>,
+  ): Promise<Out> {
+    const { signal, timeouts, timeoutMs = timeouts.handleMs } = limits
+    const turn = this.#take(written)
+    const write = (opened: Opened, leftMs: number): Promise<Out> =>
+      turn.ahead === 0 || signal?.aborted === true
+        ? this.#begin(turn, () => run(opened, leftMs))
+        : this.#hold(turn, signal, leftMs, (ms) => run(opened, ms))
+    if (!(opening instanceof Promise)) return write(opening, timeoutMs)
+    const outcome = afterOpening(opening, limits, timeouts, write)
+    outcome.catch(() => this.#end(turn))
+    return outcome
+  }
+
+  /** A read does not wait for the opening of another handle. */
+  precede(): void {}
+
+  startAll(): void {
+    // A large `setMany` asks for this as it begins, and the writes behind it must not come first.
+    if (!this.#isStarting) for (const turn of this.#turns) turn.start?.()
+  }
+
+  #startAllOf(keyspace: string): void {
+    for (const turn of this.#turns) if (turn.keyspace === keyspace) turn.start?.()
+  }
+
+  #take({ keyspace, keys }: WrittenKeys): Turn {
+    const order = this.#orderOf(keyspace)
+    const isInFunction = keys.some((key) => order.isInFunction(key))
+    const turn: Turn = { keyspace, keys, isInFunction, ahead: 0, behind: [], start: undefined, isOver: false }
+    const last = this.#last.get(keyspace) ?? new Map<string, Turn>()
+    for (const key of keys) {
+      const earlier = last.get(key)
+      last.set(key, turn)
+      if (earlier === undefined || earlier === turn || earlier.behind.at(-1) === turn) continue
+      earlier.behind.push(turn)
+      turn.ahead++
+    }
+    this.#last.set(keyspace, last)
+    this.#turns.add(turn)
+    return turn
+  }
+
+  #begin<Out>(turn: Turn, write: () => Promise<Out>): Promise<Out> {
+    const outcome = this.#run(turn, write)
+    this.#end(turn)
+    return outcome
+  }
+
+  async #run<Out>({ keyspace, isInFunction }: Turn, write: () => Promise<Out>): Promise<Out> {
+    const wasStarting = this.#isStarting
+    this.#isStarting = true
+    try {
+      return isInFunction ? write() : this.#orderOf(keyspace).asEarlierCall(write)
+    } finally {
+      this.#isStarting = wasStarting
+    }
+  }
+
+  #hold<Out>(
+    turn: Turn,
+    signal: AbortSignal | undefined,
+    leftMs: number,
+    write: (leftMs: number) => Promise<Out>,
+  ): Promise<Out> {
+    const endsAtMs = performance.now() + leftMs
+    if (this.#held++ === 0) this.#gate.heldWrites.add(this)
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        clearTimeout(timer)
+        removeAbortListener?.()
+        turn.start = undefined
+        turn.isOver = true
+        if (--this.#held === 0) this.#gate.heldWrites.delete(this)
+      }
+      const abort = (): void => {
+        leave()
+        reject(abortedWrite({ isSent: false }))
+      }
+      const timer = setTimeout(() => this.#startAllOf(turn.keyspace), WAIT_SHARE * leftMs)
+      const removeAbortListener = signal && onAbort(signal, abort)
+      turn.start = bound(() => {
+        leave()
+        resolve(this.#run(turn, () => write(Math.max(1, Math.ceil(endsAtMs - performance.now())))))
+      })
+    })
+  }
+
+  /** Starts the writes that have waited only for this turn, and then those behind them. */
+  #end(ended: Turn): void {
+    ended.isOver = true
+    if (ended.ahead > 0 || !this.#turns.has(ended)) return
+    const leading = [ended]
+    for (const turn of leading) {
+      turn.start?.()
+      if (!turn.isOver) continue
+      this.#forget(turn)
+      for (const next of turn.behind) if (--next.ahead === 0) leading.push(next)
+    }
+  }
+
+  #forget(turn: Turn): void {
+    const last = this.#last.get(turn.keyspace)
+    for (const key of turn.keys) if (last?.get(key) === turn) last.delete(key)
+    if (last?.size === 0) this.#last.delete(turn.keyspace)
+    this.#turns.delete(turn)
+  }
+}

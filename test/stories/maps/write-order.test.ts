@@ -1,0 +1,155 @@
+/** Writes that are not awaited keep the order of their calls, also through several handles and while those open. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { describe, expect, test } from 'vitest'
+import { inCrowd } from '../../../bench/harness/crowd.ts'
+import type { MapOptions, ReplicatedMap, Store } from '../../../src/index.ts'
+
+type Numbers = ReplicatedMap<number>
+/** A write of `k`, and the value that it leaves after another. */
+type Write = readonly [
+  call: (map: Numbers, digit: number) => Promise<unknown>,
+  after: (before: number | undefined, digit: number) => number | undefined,
+]
+
+const replaced: Write[1] = (_, digit) => digit
+const appended = (before: number | undefined, digit: number): number => 10 * (before ?? 0) + digit
+const LARGE = Array.from({ length: 130 }, (_, at) => [`other ${at}`, 0] as const)
+
+const WRITES = Object.entries<Write>({
+  set: [(map, digit) => map.set('k', digit), replaced],
+  'set with a timeout': [(map, digit) => map.set('k', digit, { timeoutMs: 4_000 }), replaced],
+  'set that keeps the expiry': [(map, digit) => map.set('k', digit, { ttlMs: 'keep' }), replaced],
+  setMany: [(map, digit) => map.setMany({ k: digit, other: 0 }), replaced],
+  delete: [(map) => map.delete('k'), () => undefined],
+  update: [(map, digit) => map.update('k', (before) => appended(before, digit)), appended],
+  'async update': [(map, digit) => map.update('k', async (before) => appended(before, digit)), appended],
+})
+
+function withStore(program: (store: Store) => Promise<void>): Promise<void> {
+  return inCrowd({}, ({ stores }) => program(stores[0] as Store))
+}
+
+describe.for<MapOptions<number>>([{ mode: 'ap' }, { conflicts: 'lww' }, { mode: 'cp' }, { mode: 'cp', leader: true }])(
+  'a map with %o',
+  (options) => {
+    test.for(['new, same', 'session, same', 'new, open', 'bare, open', 'open, new', 'open, new, open'])(
+      'any writes through the handles %s: keep their order',
+      (handles) =>
+        withStore(async (store) => {
+          const open = store.map('m', options)
+          let timeoutMs = 5_000
+          for (const first of WRITES) {
+            for (const later of WRITES) {
+              await open.set('k', 9)
+              // Other options need an opening of their own.
+              const same = store.map('m', { ...options, timeoutMs: ++timeoutMs })
+              const maps = { open, same, new: same, session: same.with(store.session()), bare: store.map<number>('m') }
+              let expected: number | undefined = 9
+              const written = handles.split(', ').map((handle, at) => {
+                const [, [call, after]] = at === 0 ? first : later
+                expected = after(expected, at + 1)
+                return call(maps[handle as keyof typeof maps], at + 1)
+              })
+              await Promise.all(written)
+              expect.soft(await open.get('k'), `${first[0]}, then ${later[0]}`).toBe(expected)
+            }
+          }
+        }),
+    )
+
+    test('a write whose handle opens while an earlier function runs: waits for that update', () =>
+      inCrowd({ clients: 1, latency: { minMs: 5, maxMs: 5 } }, async ({ stores }) => {
+        const client = stores.at(-1) as Store
+        const open = client.map('m', options)
+        await open.set('k', 9)
+        const updated = open.update('k', async (before) => sleep(200, appended(before, 1)))
+        await sleep(4)
+        await Promise.all([updated, client.map('m').set('k', 2)])
+        expect([await updated, await open.get('k')]).toEqual([91, 2])
+      }))
+
+    test('a set, a large setMany and a scan while it opens: keep their order', () =>
+      withStore(async (store) => {
+        const map = store.map('m', options)
+        const written = [map.set('k', 1), map.setMany([...LARGE, ['k', 2]])]
+        const keys: string[] = []
+        for await (const key of map.keys()) keys.push(key)
+        await Promise.all(written)
+        expect([keys.length, await map.get('k')]).toEqual([LARGE.length + 1, 2])
+      }))
+
+    test('a write that is aborted while it waits: is not sent, and lets no later one overtake', () =>
+      withStore(async (store) => {
+        const open = store.map('m', options)
+        await open.set('k', 9)
+        const stop = new AbortController()
+        const first = store.map('m').set('k', 1)
+        const aborted = open.set('k', 2, { signal: stop.signal })
+        const last = open.update('k', (before) => appended(before, 3))
+        stop.abort()
+        await expect(aborted).rejects.toMatchObject({ code: 'QUORATE_ABORTED', outcome: 'none' })
+        await first
+        expect(await last).toBe(13)
+      }))
+  },
+)
+
+test('a write that waits for another handle: has the value and the options of its call', () =>
+  withStore(async (store) => {
+    const open = store.map<number[]>('m')
+    await open.set('k', [])
+    const [value, options] = [[2], { ttlMs: 60_000 }]
+    const written = [store.map('m').set('k', [1]), open.set('k', value, options)]
+    value.push(3)
+    options.ttlMs = Infinity
+    await Promise.all(written)
+    expect(await open.details('k')).toMatchObject({ value: [2], expiresAt: expect.any(Date) as Date })
+  }))
+
+test('a write that waits for another handle: is sent before the store closes', () =>
+  inCrowd({ clients: 1 }, async ({ stores }) => {
+    const client = stores.at(-1) as Store
+    const open = client.map<number>('m')
+    await open.set('k', 0)
+    const written = Promise.allSettled([client.map('m').set('k', 1), open.set('k', 2)])
+    await client.close()
+    await written
+    expect(await stores[0]?.map('m').get('k', { level: 'all' })).toBe(2)
+  }))
+
+test.for(['open', 'bare'])('a CP retry that is aborted while it waits, %s handle: stays in doubt', (handle) =>
+  withStore(async (store) => {
+    const open = store.map<number>('m', { mode: 'cp' })
+    await open.set('k', 0)
+    const operation = await store.keyspace('m', { mode: 'cp' }).operation('k')
+    const stop = new AbortController()
+    const first = store.map('m').set('k', 1)
+    const retry = (handle === 'open' ? open : store.map('m')).set('k', 2, { operation, signal: stop.signal })
+    stop.abort()
+    await expect(retry).rejects.toMatchObject({ code: 'QUORATE_ABORTED', outcome: 'unknown', operation })
+    await first
+  }),
+)
+
+test('a conditional CP set that keeps the expiry: is not overtaken', () =>
+  withStore(async (store) => {
+    const map = store.map<number>('m', { mode: 'cp' })
+    await map.set('k', 0)
+    const { revision } = await map.details('k')
+    await Promise.all([map.set('k', 1, { ttlMs: 'keep', ifRevision: revision }), map.set('k', 2)])
+    expect(await map.get('k')).toBe(2)
+  }))
+
+test.for(['new', 'open', 'in a session', 'reading first'])(
+  'a set, %s: additions and removals keep their order',
+  (kind) =>
+    withStore(async (store) => {
+      const plain = store.map<string>('tags', { type: 'set' })
+      if (kind !== 'new') await plain.add('k', 'old')
+      const other = kind === 'reading first' ? store.map<string>('tags', { type: 'set', readFirst: true }) : plain
+      const tags = kind === 'in a session' ? other.with(store.session()) : other
+      await Promise.all([tags.delete('k'), tags.add('k', 'gone'), tags.remove('k', 'gone')])
+      await Promise.all([tags.remove('k', 'kept'), plain.add('k', 'kept')])
+      expect([...(await plain.get('k'))]).toEqual(['kept'])
+    }),
+)
