@@ -203,7 +203,7 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'erased-registers-unlearned',
     file: 'core/recovery/acceptor-recovery.ts',
-    before: 'floor.raiseAll({ revision, forgottenAt }, step)\n',
+    before: 'this.#config.floor.raiseAll({ revision, forgottenAt }, step)',
     after: '',
     breaks: 'an acceptor that lost its disk learns which revisions were removed',
     tests: ['unit/core/recovery/acceptor-recovery.test.ts', 'unit/core/registers/erased-registers.test.ts'],

@@ -1,6 +1,7 @@
 /** The table of mutants keeps up with the source. `npm run mutants` shows that tests catch them. */
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { parseSync } from 'oxc-parser'
 import { expect, test } from 'vitest'
 import { AREAS } from './areas.ts'
 import { draw, placesOf } from './draw.ts'
@@ -11,6 +12,12 @@ import { MUTANTS } from './mutants.ts'
 test('mutants: each has its place in the source, exactly once', () => {
   const tree = fileURLToPath(new URL('../..', import.meta.url))
   expect(MUTANTS.filter((mutant) => mutated(tree, mutant) === undefined).map(({ name }) => name)).toEqual([])
+})
+
+test('mutants: each can be parsed, since a syntax error would fail any test', () => {
+  const tree = fileURLToPath(new URL('../..', import.meta.url))
+  const broken = MUTANTS.filter((mutant) => parseSync(mutant.file, mutated(tree, mutant) ?? '').errors.length > 0)
+  expect(broken.map(({ name }) => name)).toEqual([])
 })
 
 test('mutants: the tests that they name exist', () => {

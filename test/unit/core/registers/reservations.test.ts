@@ -305,7 +305,9 @@ describe('a kept state that is out of date', () => {
     const operation = { op: 77, at: stampOf(WALL_MS + 2_000), coordinatingIncarnation: 0 }
     other.run(set(7))
     other.run(INCREMENT, { operation })
-    expect(writer.run(INCREMENT, { operation })).toEqual({ trips: 2, value: undefined })
+    let runs = 0
+    const counted: RegisterChange = { kind: 'update', change: () => Uint8Array.of(++runs) }
+    expect([writer.run(counted, { operation }), runs]).toEqual([{ trips: 2, value: undefined }, 0])
     expect(other.run('read').value).toBe(8)
   })
 

@@ -28,6 +28,12 @@ describe('causal context as a set of dots', () => {
     )
   })
 
+  test('join, where each vector has an actor of its own: a shared actor gets the higher counter', () => {
+    const a = { vector: [1, 1, 2, 3, 3, 6], cloud: [] }
+    const b = { vector: [2, 5, 3, 4, 4, 1], cloud: [] }
+    expect(joinContexts(a, b).vector).toEqual([1, 1, 2, 5, 3, 6, 4, 1])
+  })
+
   test('with a dot: the result is the set and that dot, in canonical form', () => {
     holds(
       fc.property(anyContext, anyDot, (context, dot) => {
