@@ -313,6 +313,8 @@ export class Recovery {
   recover(definition: KeyspaceDefinition, step: Step): void {
     this.#config.acceptorRecovery.forgetQuorumOf(definitionFingerprint(definition), step)
     this.#discardSessions()
+    // After a recovery such a keyspace is usually new and empty, so its first calls wait for the check.
+    if (this.#found.hasPredecessor && !this.#self.isRecovering) this.#found.start.beginCheck()
   }
 
   #discardSessions(): void {

@@ -189,7 +189,7 @@ export class ReplicaStanding {
   /** Whether it begins anti-entropy sessions. One that has run by itself on untrusted data may have keys that were deleted. */
   get mayBeginSessions(): boolean {
     const { startPhase } = this.#facts
-    return this.isTrusted || startPhase === 'starting' || startPhase === 'over'
+    return this.isTrusted || (startPhase !== 'isolated' && startPhase !== 'reconnected')
   }
 
   /** Whether it answers sessions. While records may lie only in data that it has set aside, a session would not show all that exists. */
@@ -208,6 +208,6 @@ export class ReplicaStanding {
   /** Whether it drops the requests that it cannot serve, and does not refuse them. By the next attempt its state is usually known. */
   get dropsRequests(): boolean {
     const { startPhase, isOlderCopy } = this.#facts
-    return !isOlderCopy && (startPhase === 'starting' || startPhase === 'reconnected')
+    return !isOlderCopy && (startPhase === 'starting' || startPhase === 'reconnected' || startPhase === 'checking')
   }
 }

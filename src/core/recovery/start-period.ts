@@ -6,8 +6,9 @@ import type { ResolvedCore } from '../model/options/options.ts'
  * - `isolated`: they have passed, and no peer has answered.
  * - `reconnected`: as `isolated`, but a peer has just connected, so its answer is about to come.
  * - `over`: they have passed, and a peer has answered.
+ * - `checking`: as `over`, but the replica has just heard of a keyspace, and checks whether its predecessor had writes there.
  */
-export type StartPhase = 'starting' | 'isolated' | 'reconnected' | 'over'
+export type StartPhase = 'starting' | 'isolated' | 'reconnected' | 'over' | 'checking'
 
 const START_HEARTBEATS = 2
 /** The delay before the first unanswered announcement is repeated. */
@@ -22,6 +23,7 @@ export class StartPeriod {
   #nowMs = -Infinity
   /** The time at which a peer last connected before one had answered. */
   #connectedAtMs: number | undefined
+  #checksSinceMs = -Infinity
 
   constructor(options: Pick<ResolvedCore, 'heartbeatMs' | 'timeoutMs'>) {
     this.#options = options
@@ -36,7 +38,7 @@ export class StartPeriod {
     const { heartbeatMs, timeoutMs } = this.#options
     const lengthMs = START_HEARTBEATS * heartbeatMs
     if (this.#beganAtMs === undefined || this.#nowMs < this.#beganAtMs + lengthMs) return 'starting'
-    if (this.hasMet) return 'over'
+    if (this.hasMet) return this.#nowMs < this.#checksSinceMs + lengthMs ? 'checking' : 'over'
     const expectedUntilMs = (this.#connectedAtMs ?? -Infinity) + Math.max(lengthMs, timeoutMs)
     return this.#nowMs < expectedUntilMs ? 'reconnected' : 'isolated'
   }
@@ -48,6 +50,10 @@ export class StartPeriod {
 
   connected(nowMs: number): void {
     this.#connectedAtMs = nowMs
+  }
+
+  beginCheck(): void {
+    this.#checksSinceMs = this.#nowMs
   }
 
   /** The delay until an unanswered announcement is repeated. It grows to a heartbeat, and begins anew when a peer connects. */
