@@ -99,6 +99,8 @@ async function fill({ store }: LocalCluster, drawn: Case): Promise<void> {
       .then(() => store.dropKeyspace(NAME))
   const program = KINDS[kind](store)
   await program.read()
+  // A read creates only a map whose handle names an option.
+  if (kind === 'plain' && writes.length === 0) await store.map(NAME, { mode: 'ap' }).get('a')
   for (const [at, [key, how]] of writes.entries()) {
     await (how === 'deleted'
       ? program.remove(key)
