@@ -1,8 +1,8 @@
 /**
  * Keeps the writes of this process on one key in the order of their calls.
  *
- * Writes of one step keep it by themselves, and are not recorded. A write that reads first would be overtaken, so later ones wait
- * here, unless they keep their order with it in another way. No call fails for that: all start when one has waited for half of its
+ * A write can be overtaken if it reads first, or if a later one reaches another replica first. So later ones wait here, unless they
+ * commute with it or keep their order in another way. All start when one has waited for half of its
  * time. A call that is made while a function of the key runs does not wait, since the function may wait for it.
  */
 import { bound } from '../../runtime/async-context.ts'
@@ -11,7 +11,7 @@ import { onAbort } from '../../runtime/system/abort-signals.ts'
 import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from './call-options.ts'
 import { abortedWrite, CallQueues } from './call-queues.ts'
-import { clearTimeout, setTimeout } from '../../runtime/system/timers.ts'
+import { clearTimeout, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
 
 /** The earlier writes for which a call need not wait. */
 export interface WriteKind {
@@ -19,9 +19,22 @@ export interface WriteKind {
   readonly joinsQueue?: true
   /** Those that are under way in this group. */
   readonly group?: string
+  /** The elements or fields that it changes. Within its group, it waits for the writes of those that have another effect. */
+  readonly parts?: readonly string[]
+  readonly effect?: unknown
+}
+
+/** The writes that are under way for one key. */
+interface UnderWay {
+  group: string | undefined
+  count: number
+  parts: Map<string, { effect: unknown; count: number }> | undefined
 }
 
 export const QUEUED: WriteKind = { joinsQueue: true }
+/** The group or the effect of writes that conflict, and have started early. All later ones wait for them. */
+const MIXED = 'mixed'
+const NO_PARTS: readonly string[] = []
 
 interface Waiter {
   readonly kind: WriteKind
@@ -35,8 +48,8 @@ export class WriteOrder implements HeldWrites {
   readonly queues: CallQueues = new CallQueues((key) => this.#advance(key))
   readonly #gate: CallGate
   readonly #waitersMax: number
-  /** The writes of several steps that are in no queue. */
-  readonly #underWay = new Map<string, { readonly group: string | undefined; count: number }>()
+  /** The recorded writes that are in no queue. */
+  readonly #underWay = new Map<string, UnderWay>()
   readonly #waiting = new Map<string, Set<Waiter>>()
   #isEarlierCall = false
 
@@ -93,6 +106,7 @@ export class WriteOrder implements HeldWrites {
       const abort = (): void => {
         leave()
         reject(abortedWrite({ isSent: false }))
+        queueMicrotask(() => this.#advance(key))
       }
       const waiter = { kind, start: bound(() => resolve(start())) }
       const timer = setTimeout(() => this.#startAllOf(key), WAIT_SHARE * Math.max(0, leftMs))
@@ -101,24 +115,35 @@ export class WriteOrder implements HeldWrites {
     })
   }
 
-  /** Records a write of several steps. The caller reports its end. */
-  began(key: string, { group }: WriteKind): void {
-    const known = this.#underWay.get(key)
-    if (known === undefined) this.#underWay.set(key, { group, count: 1 })
-    else known.count++
+  /** Records a write that later ones may have to wait for. The caller reports its end. */
+  began(key: string, { group, parts = NO_PARTS, effect }: WriteKind): void {
+    let known = this.#underWay.get(key)
+    if (known === undefined) this.#underWay.set(key, (known = { group, count: 0, parts: undefined }))
+    known.count++
+    if (known.group !== group) known.group = MIXED
+    for (const name of parts) {
+      known.parts ??= new Map()
+      const part = known.parts.get(name)
+      if (part === undefined) known.parts.set(name, { effect, count: 1 })
+      else known.parts.set(name, { effect: part.effect === effect ? effect : MIXED, count: part.count + 1 })
+    }
   }
 
-  ended(key: string): void {
+  ended(key: string, parts: readonly string[] = NO_PARTS): void {
     const known = this.#underWay.get(key)
-    if (known === undefined || --known.count > 0) return
-    this.#underWay.delete(key)
+    if (known === undefined) return
+    for (const name of parts) {
+      const part = known.parts?.get(name)
+      if (part !== undefined && --part.count === 0) known.parts?.delete(name)
+    }
+    if (--known.count === 0) this.#underWay.delete(key)
     this.#advance(key)
   }
 
   /** `began` and `ended` for a write that has just started. */
   track<Out>(key: string, kind: WriteKind, write: Promise<Out>): Promise<Out> {
     this.began(key, kind)
-    return write.finally(() => this.ended(key))
+    return write.finally(() => this.ended(key, kind.parts))
   }
 
   /** A read overtakes an update, and so also the writes behind it. */
@@ -132,9 +157,7 @@ export class WriteOrder implements HeldWrites {
 
   #isBehind(key: string, kind: WriteKind): boolean {
     const underWay = this.#underWay.size === 0 ? undefined : this.#underWay.get(key)
-    return (
-      (underWay !== undefined && underWay.group !== kind.group) || (kind.joinsQueue !== true && this.queues.has(key))
-    )
+    return (underWay !== undefined && conflicts(underWay, kind)) || (kind.joinsQueue !== true && this.queues.has(key))
   }
 
   #advance(key: string): void {
@@ -148,4 +171,9 @@ export class WriteOrder implements HeldWrites {
   #startAllOf(key: string): void {
     for (const { start } of this.#waiting.get(key) ?? []) start()
   }
+}
+
+function conflicts({ group, parts }: UnderWay, kind: WriteKind): boolean {
+  if (group !== kind.group) return true
+  return parts !== undefined && kind.parts?.some((name) => (parts.get(name) ?? kind).effect !== kind.effect) === true
 }

@@ -15,11 +15,12 @@ import { onAbort } from '../../runtime/system/abort-signals.ts'
 import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from '../calls/call-options.ts'
 import { abortedWrite, tooManyWrites } from '../calls/call-queues.ts'
+import type { WriteKind, WriteOrder } from '../calls/write-order.ts'
 import type { Session } from '../keyspaces/session.ts'
 import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from '../../runtime/system/timers.ts'
 
 /** The options of one write. */
-export interface WritePlan {
+export interface WritePlan extends WriteKind {
   /** As its handle has opened it. */
   readonly keyspace: Keyspace | undefined
   readonly key: string
@@ -55,6 +56,7 @@ interface FoldConfig {
   readonly isStep: (call: Call) => boolean
 }
 
+const AWAITED: WriteKind = { group: 'awaited' }
 const HOLD_TIMEOUTS = 0.1
 /** A power of two. */
 const SLOTS = 1_024
@@ -67,6 +69,8 @@ export class FoldedWrites implements HeldWrites {
    */
   readonly #underWay = Array.from<WritePlan | undefined>({ length: SLOTS })
   readonly #held = new Map<string, { readonly writes: Set<Held>; readonly timer: NodeJS.Timeout }>()
+  /** By key: what to call when no write is under way any more. */
+  readonly #onIdle = new Map<string, () => void>()
 
   constructor(config: FoldConfig) {
     this.#config = config
@@ -90,7 +94,7 @@ export class FoldedWrites implements HeldWrites {
   }
 
   /** The latest write of its key that is under way. */
-  #latestBeside({ key, slot }: WritePlan): WritePlan | undefined {
+  #latestBeside({ key, slot }: Pick<WritePlan, 'key' | 'slot'>): WritePlan | undefined {
     let other = this.#underWay[slot]
     while (other !== undefined && other.key !== key) other = other.earlierInSlot
     return other
@@ -119,6 +123,26 @@ export class FoldedWrites implements HeldWrites {
     }
     plan.earlierInSlot = undefined
     if (isAwaited) this.#startSoon(key)
+    const onIdle = this.#onIdle.size === 0 ? undefined : this.#onIdle.get(key)
+    if (onIdle === undefined || this.#latestBeside(plan) !== undefined) return
+    this.#onIdle.delete(key)
+    queueMicrotask(onIdle)
+  }
+
+  /** Whether a write of its key is under way that could undo this one, since it cannot end with it. */
+  hasOtherGroup(plan: WritePlan): boolean {
+    for (let other = this.#underWay[slotOf(plan.key)]; other !== undefined; other = other.earlierInSlot)
+      if (other.key === plan.key && other.group !== plan.group) return true
+    return false
+  }
+
+  /** Makes later writes of the key wait for those under way. The read of an update, say, could reach a replica before they do. */
+  recordIn(order: WriteOrder, key: string): void {
+    if (order.queues.has(key) || !this.#config.gate.isCallable) return
+    this.#start(key)
+    if (this.#latestBeside({ key, slot: slotOf(key) }) === undefined || this.#onIdle.has(key)) return
+    order.began(key, AWAITED)
+    this.#onIdle.set(key, () => order.ended(key))
   }
 
   /** The next call begins after the input that the engine is handling. */

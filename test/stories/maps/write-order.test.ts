@@ -153,3 +153,79 @@ test.for(['new', 'open', 'in a session', 'reading first'])(
       expect([...(await plain.get('k'))]).toEqual(['kept'])
     }),
 )
+
+/** Writes of a key that overlap, and a read of what they have left. */
+type Series = (store: Store, key: string) => { writes: (() => Promise<unknown>)[]; read: () => Promise<unknown> }
+
+const setAndUpdate =
+  (options: MapOptions<number>): Series =>
+  (store, key) => {
+    const map = store.map('m', options)
+    return {
+      writes: [() => map.set(key, 1), () => map.update(key, (n) => (n ?? expect.unreachable('the key is absent')) + 1)],
+      read: () => map.get(key),
+    }
+  }
+
+/** Each leaves 2. */
+const SERIES = Object.entries<Series>({
+  'a set and an update with r 1, w 3': setAndUpdate({ r: 1, w: 3 }),
+  'a set and an update': setAndUpdate({ mode: 'ap' }),
+  'sets at two levels': (store, key) => {
+    const map = store.map('m', { mode: 'ap' })
+    return { writes: [() => map.set(key, 1, { level: 'all' }), () => map.set(key, 2)], read: () => map.get(key) }
+  },
+  'changes of a counter': (store, key) => {
+    const map = store.map('m', { type: 'counter' })
+    return {
+      writes: [() => map.add(key, 5), () => map.delete(key), () => map.delete(key), () => map.add(key, 2)],
+      read: () => map.get(key),
+    }
+  },
+  'changes of a set': (store, key) => {
+    const map = store.map<number>('m', { type: 'set' })
+    const writes = [
+      () => map.addMany(key, [1, 2]),
+      () => map.remove(key, 1),
+      () => map.remove(key, 2),
+      () => map.add(key, 2),
+    ]
+    return { writes, read: async () => Number([...(await map.get(key))].join('')) }
+  },
+  'changes of fields': (store, key) => {
+    const map = store.map<number>('m', { type: 'map' })
+    const writes = [
+      () => map.set(key, 'f', 0),
+      () => map.delete(key),
+      () => map.set(key, 'f', 1),
+      () => map.set(key, 'f', 2),
+    ]
+    return { writes, read: async () => (await map.get(key))['f'] }
+  },
+})
+
+test.for(SERIES)('%s, while their coordinating replica turns out slow: keep their order', ([, series]) =>
+  inCrowd({ clients: 1 }, async ({ stores, world }) => {
+    const client = stores.at(-1) as Store
+    await series(client, 'first').read()
+    world.network.slow({ from: 'c0', to: 'n0', delayMs: 300 })
+    const left = Array.from({ length: 100 }, async (_, caller) => {
+      const { writes, read } = series(client, `key ${caller}`)
+      const pauseMs = caller % 2 === 0 ? 1 : 80
+      await Promise.all(writes.map((write, at) => sleep(5 * caller + at * pauseMs).then(write)))
+      return read()
+    })
+    expect(new Set(await Promise.all(left))).toEqual(new Set([2]))
+  }),
+)
+
+test('changes of one key that commute: take one round trip together', () =>
+  inCrowd({ latency: { minMs: 50, maxMs: 50 } }, async ({ stores }) => {
+    const store = stores[0] as Store
+    const [tags, fields] = [store.map('tags', { type: 'set' }), store.map('fields', { type: 'map' })]
+    const changes = (at: number) => [tags.add('k', 'same'), tags.remove('k', at), fields.set('k', `f${at}`, at)]
+    await Promise.all(changes(0))
+    const beganAtMs = performance.now()
+    await Promise.all([1, 2, 3, 4, 5].flatMap(changes))
+    expect(performance.now() - beganAtMs).toBeLessThan(200)
+  }))

@@ -307,7 +307,7 @@ export interface CoreOptions {
   readonly hintAgeMsMax?: number | undefined
   /**
    * The grace period of tombstones: a day by default. A key's record is removed this long after the key was deleted or
-   * has expired, once all of its replicas agree. 0 keeps tombstones for ever.
+   * has expired, once all of its replicas agree. 0 keeps tombstones for ever. With a period of only seconds, slow writes fail.
    */
   readonly horizonMs?: number | undefined
   /** The maximum size of a key, in bytes of UTF-8: 1,024 by default. */
