@@ -35,7 +35,7 @@ import type { OpeningOrder } from '../calls/opening-order.ts'
 import { called } from '../calls/tickets.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
-import { checkPairs, type MapValues, type Many } from '../calls/many.ts'
+import { allOf, checkPairs, gathered, type MapValues, type Many } from '../calls/many.ts'
 import { lookingOf } from '../keyspaces/keyspace-calls.ts'
 import type { Looking } from '../keyspaces/keyspace-finder.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
@@ -595,11 +595,15 @@ export class ReplicatedMap<V = unknown> {
     // In a large call, the time of each key counts from its own start.
     const begin = (opened: MapBackend<V>, leftMs: number): Promise<T> =>
       run(opened, wait.optionsWith(keys.length > FEW_KEYS ? (wait.timeoutMs ?? this.#timeoutMs) : leftMs))
-    if (backend instanceof Promise) return asAttempt(operation, turns.inTurn(written, backend, wait, begin))
+    const withKeys = (held: Promise<T>): Promise<T> =>
+      takes === 'pairs' ? held.catch((error: unknown) => throwForAll(keys, error)) : held
+    if (backend instanceof Promise) return asAttempt(operation, withKeys(turns.inTurn(written, backend, wait, begin)))
     const { config } = backend.source
     const keyspace = config.opened()
     if (turns.holds(written) || (keyspace === undefined && keys.some((key) => config.order().isBusy(key)))) {
-      const held = turns.inTurn(written, keyspace ?? config.open(), wait, (_, leftMs) => begin(backend, leftMs))
+      const held = withKeys(
+        turns.inTurn(written, keyspace ?? config.open(), wait, (_, leftMs) => begin(backend, leftMs)),
+      )
       return operation === undefined ? held : (backend.asAttempt?.(keys[0] as string, operation, held) ?? held)
     }
     // No write is ahead, so the backend can refuse invalid arguments at once, before it opens the keyspace.
@@ -627,6 +631,18 @@ export class ReplicatedMap<V = unknown> {
       },
     }
   }
+}
+
+/** A write of many keys that has failed while it waited names its keys, as one that has begun does. */
+function throwForAll(keys: readonly string[], error: unknown): never {
+  if (error instanceof QuorateError && error.key === undefined && error.code !== 'QUORATE_INVALID_OPTION')
+    allOf(
+      gathered(
+        keys,
+        keys.map(() => error),
+      ),
+    )
+  throw error
 }
 
 function needsCp(): never {
