@@ -6,7 +6,14 @@ export async function surfaced(run: () => Promise<void>): Promise<unknown[]> {
   const errors: unknown[] = []
   const events = ['uncaughtException', 'unhandledRejection'] as const
   const before = events.map((event) => process.listeners(event as 'uncaughtException'))
-  for (const event of events) process.removeAllListeners(event).on(event, (error) => errors.push(error))
+  // In a worker thread, Node.js 24.16 emits each uncaught exception twice in a row.
+  const ofThisTick = new Set<unknown>()
+  const record = (error: unknown): void => {
+    if (!ofThisTick.has(error)) errors.push(error)
+    ofThisTick.add(error)
+    process.nextTick(() => ofThisTick.clear())
+  }
+  for (const event of events) process.removeAllListeners(event).on(event, record)
   try {
     await run()
     for (let i = 0; i < 10; i++) await turn()

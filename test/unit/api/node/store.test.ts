@@ -11,6 +11,7 @@ import {
   seen,
   sharedCluster,
 } from '../../../support/clusters.ts'
+import { surfaced } from '../../../support/surfaced.ts'
 import { matching } from '../../core/matching.ts'
 import { inOneWorld } from '../../../support/virtual-world.ts'
 
@@ -178,22 +179,13 @@ describe('observers', () => {
     const keyspace = freshKeyspace<string>(store)
     await keyspace.put('k', 'one')
     await keyspace.put('k', 'two')
-    const surfaced: unknown[] = []
-    const listeners = process.listeners('uncaughtException')
-    process.removeAllListeners('uncaughtException')
-    process.on('uncaughtException', (error) => surfaced.push(error))
     const stop = store.observe(() => {
       throw new Error('a bad observer')
     })
-    try {
+    const errors = await surfaced(async () => {
+      expect((await keyspace.get('k').finally(stop)).siblings).toHaveLength(2)
       expect((await keyspace.get('k')).siblings).toHaveLength(2)
-      stop()
-      expect((await keyspace.get('k')).siblings).toHaveLength(2)
-    } finally {
-      stop()
-      process.removeAllListeners('uncaughtException')
-      for (const listener of listeners) process.on('uncaughtException', listener)
-    }
-    expect(surfaced).toMatchObject([{ message: 'a bad observer' }])
+    })
+    expect(errors).toMatchObject([{ message: 'a bad observer' }])
   })
 })
