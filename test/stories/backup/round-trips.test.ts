@@ -158,7 +158,15 @@ async function expectExpiry(store: Store, key: string): Promise<void> {
   expect(Number(expiresAt) - Date.now(), key).toBeLessThan(HOUR_MS)
 }
 
-test('any keyspace, saved and brought back: its program reads the same, and what is newer stays', async () => {
-  const property = fc.asyncProperty(cases, (drawn) => runVirtual({ seed: 1 }, () => check(drawn)))
-  await holdsAsync(property, { numRuns: effort({ quick: 60, long: 2_000 }), includeErrorInReport: true })
-})
+/** The 2,000 cases of the long tier take minutes, so there each kind has a test of its own. */
+const TRIED = effort<readonly (Case['kind'] | 'any')[]>({ quick: ['any'], long: Object.keys(KINDS) as Case['kind'][] })
+
+test.for(TRIED)(
+  '%s keyspace, saved and brought back: its program reads the same, and what is newer stays',
+  async (kind) => {
+    const property = fc.asyncProperty(kind === 'any' ? cases : cases.map((drawn) => ({ ...drawn, kind })), (drawn) =>
+      runVirtual({ seed: 1 }, () => check(drawn)),
+    )
+    await holdsAsync(property, { numRuns: effort({ quick: 60, long: 250 }), includeErrorInReport: true })
+  },
+)

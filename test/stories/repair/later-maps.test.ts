@@ -11,7 +11,7 @@ test('a member without a vote that has recovered: serves the first reads of a ne
     await rack
       .node('a')
       .map('old')
-      .setMany(KEYS.map((key) => [key, 1]))
+      .setMany(KEYS.map((key) => [key, 1] as const))
     await sleep(3_000)
     rack.crash('d')
     rack.delete('d')
