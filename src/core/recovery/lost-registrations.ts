@@ -14,6 +14,7 @@
  * way.
  */
 import { fingerprint } from '../base/hash.ts'
+import { rolesInUse } from '../model/membership/layout.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { countIn, isIn, NO_MEMBERS, only } from '../model/membership/member-set.ts'
 import { votersOf } from '../model/membership/voters.ts'
@@ -67,13 +68,14 @@ export class LostRegistrations {
     this.#heard = this.#heardInSync = NO_MEMBERS
   }
 
-  /** Whether enough voters have answered. */
+  /** Whether enough voters have answered. In a move, the old and the next voters count apart, since either can have had the majority. */
   get isComplete(): boolean {
     const { index, membership } = this.#config
-    const voters = votersOf(membership.layout)
-    const inSync = countIn(this.#heardInSync, voters)
-    if (inSync > voters.length - majorityOf(voters.length)) return true
-    return voters.every((voter) => voter === index || isIn(this.#heard, voter))
+    return rolesInUse(membership.layout).every(
+      ({ voters }) =>
+        countIn(this.#heardInSync, voters) > voters.length - majorityOf(voters.length) ||
+        voters.every((voter) => voter === index || isIn(this.#heard, voter)),
+    )
   }
 
   /** Whether no other options can have been registered here for the keyspace. */
