@@ -262,11 +262,16 @@ export class Recovery {
    */
   mayLackWrites(definition: KeyspaceDefinition, confirmed: boolean): boolean {
     const { past, isRecovering } = this.#self
+    if (past.length === 0) return !this.#isFirstIncarnation(definition)
     // The older copy can have had the only registration.
-    if (past.length > 0 && this.#config.hasOlderRecords(definitionFingerprint(definition))) return true
-    if (past.length > 0)
-      return isRecovering || (definition.mode === 'cp' ? this.#registrations.mayHaveHad(definition) : confirmed)
-    return !this.#isFirstIncarnation(definition)
+    if (isRecovering || this.#config.hasOlderRecords(definitionFingerprint(definition))) return true
+    // The others have handed over their keyspaces, or were given up.
+    if (this.#isLastMember) return false
+    return definition.mode === 'cp' ? this.#registrations.mayHaveHad(definition) : confirmed
+  }
+
+  get #isLastMember(): boolean {
+    return this.#found.isAlone && presentIn(this.#config.membership).length === 1
   }
 
   /**
@@ -497,7 +502,7 @@ export class Recovery {
   }
 
   tick(now: Now, step: Step): void {
-    if (this.#found.isOlderCopy || (this.#found.isAlone && presentIn(this.#config.membership).length === 1)) return
+    if (this.#found.isOlderCopy || this.#isLastMember) return
     const nowMs = now.monoMs
     const { start } = this.#found
     if (start.beganAtMs === undefined) this.#presumeLoss(step)
