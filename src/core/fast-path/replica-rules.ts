@@ -63,7 +63,7 @@ export class FastPathRules {
    * @param asOf as in the write; `undefined` within the process
    */
   writesUpTo(keyspace: number, asOf: number | undefined, now: Now): number {
-    if (!this.#stores(asOf, now) || this.reads(keyspace, now) !== 'lww') return -1
+    if (!this.#stores(keyspace, asOf, now) || this.reads(keyspace, now) !== 'lww') return -1
     return stampOf(now.wallMs + this.#parts.options.driftMsMax)
   }
 
@@ -74,7 +74,7 @@ export class FastPathRules {
 
   /** Whether the fast path may store a write of siblings that replaces the only version of its key. */
   takesSiblings(keyspace: number, { asOf }: { readonly asOf: number | undefined }, now: Now): boolean {
-    return this.#stores(asOf, now) && this.reads(keyspace, now) === 'siblings'
+    return this.#stores(keyspace, asOf, now) && this.reads(keyspace, now) === 'siblings'
   }
 
   /** The counter above which the fast path may assign dots to such writes. -1 if only the general path may assign them. */
@@ -127,7 +127,7 @@ export class FastPathRules {
   amendsWithin(keyspace: number, now: Now): { readonly floor: Ballot; readonly counterMax: number } | undefined {
     const { voter, acceptorRecovery } = this.#parts
     const definition = this.#votesIn(keyspace, now)
-    if (definition === undefined || !this.#stores(undefined, now)) return undefined
+    if (definition === undefined || !this.#stores(keyspace, undefined, now)) return undefined
     if (definition.leader !== true) return { floor: acceptorRecovery.ballotFloor, counterMax: acceptorRecovery.bound }
     const floor = voter.knownFloorOf(definition.name)
     return floor && { floor, counterMax: Infinity }
@@ -142,8 +142,11 @@ export class FastPathRules {
     return definition
   }
 
-  #stores(asOf: number | undefined, now: Now): boolean {
-    const { replica, records } = this.#parts
+  #stores(keyspace: number, asOf: number | undefined, now: Now): boolean {
+    const { replica, records, keyspaces } = this.#parts
+    const definition = keyspaces.definitionOf(keyspace)
+    // Only the general path confirms a keyspace (replica/serving-gate.ts).
+    if (definition === undefined || !keyspaces.isConfirmed(definition)) return false
     const isTooOld = asOf !== undefined && replica.messageAge.isTooOld(asOf, now)
     return !isTooOld && records.full !== true && replica.antiEntropy.maintenance.allowsFastPath
   }

@@ -490,9 +490,11 @@ describe('an acceptor', () => {
     exchangeWithBoth(bench, bench.keeping({ kept: bench.recoveryEpoch - 1 }))
     expect(bench.replica.standing.mayRead(accounts, false)).toBe(true)
     expect(answers(bench)).toEqual(NO)
-    exchangeWithBoth(bench, bench.keeping({ abstains: [keyspace] }))
+    // Those requests have confirmed the keyspace, and the peers learn of that.
+    const known = bench.replica.antiEntropy.definitionsHash()
+    exchangeWithBoth(bench, { known, ...bench.keeping({ abstains: [keyspace] }) })
     expect(answers(bench)).toEqual(NO)
-    exchangeWithBoth(bench, bench.keeping({ bound: 40, boots: [1, 101, 3, 9, 0, 2, 102, 4, 8, 1] }))
+    exchangeWithBoth(bench, { known, ...bench.keeping({ bound: 40, boots: [1, 101, 3, 9, 0, 2, 102, 4, 8, 1] }) })
     const { recoveryEpoch } = bench
     expect([...bench.disk.stored.keys()].filter((key) => key.includes('/life/'))).toEqual(['0 /life/b', '0 /life/c'])
     expect(answers(bench)).toEqual(['outdated', 'outdated', 'outdated', 'walks'])
