@@ -11,14 +11,10 @@ import { quorumsOn } from '../recovery/recovery-quorum.ts'
 
 export const ELASTIC: TargetRules = { holders: (roster) => withUnreplaced(roster, holders(roster)), canSpare }
 
-/** A silent third member that was left out for a successor stays after all if that successor has gone. */
+/** A third member that was left out for a successor stays after all if that successor has gone. */
 function withUnreplaced(roster: Roster, kept: readonly number[]): readonly number[] {
-  const unreplaced = roster.layout.now.holders.filter((member) => {
-    const { isLeaving, isMissed, isGivenUp, intent } = roster.at(member)
-    return isLeaving === true && isMissed === true && isGivenUp !== true && intent === undefined
-  })
   const hasLostSuccessor = kept.length === USUAL_COPIES - 1 && roster.layout.target.length >= USUAL_COPIES
-  return hasLostSuccessor ? [...kept, ...unreplaced.slice(0, 1)] : kept
+  return hasLostSuccessor ? [...kept, ...roster.displaced.slice(0, 1)] : kept
 }
 
 function holders(roster: Roster): readonly number[] {

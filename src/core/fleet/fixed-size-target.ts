@@ -4,7 +4,7 @@ import type { Roster, TargetRules } from './roster.ts'
 
 export const FIXED_SIZE: TargetRules = {
   holders: (roster) => {
-    const { now, fleet } = roster.layout
+    const { now, fleet, target } = roster.layout
     // Members that are away are replaced first, since those that run still help.
     const byUse = [...roster.unfit, ...roster.lostHolders].toSorted(
       (a, b) => Number(roster.is(b, 'up')) - Number(roster.is(a, 'up')),
@@ -12,7 +12,10 @@ export const FIXED_SIZE: TargetRules = {
     const returning = now.holders.filter(
       (member) => roster.at(member).isLeaving === true && roster.at(member).intent !== undefined,
     )
-    return [...roster.fit, ...byUse, ...returning].slice(0, fleet?.size)
+    const kept = [...roster.fit, ...byUse, ...returning]
+    // A member stays after all if its successor has gone.
+    const unreplaced = roster.displaced.slice(0, Math.max(0, target.length - kept.length))
+    return [...kept, ...unreplaced].slice(0, fleet?.size)
   },
   // If the member never returns, a successor takes its place and recovers from the others.
   canSpare: (roster, member) => roster.othersServe(member) && !hasOnlyCopy(roster, member),

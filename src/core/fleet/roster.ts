@@ -93,6 +93,15 @@ export class Roster {
     return this.lost.filter((member) => this.isWanted(member) && this.holds(member))
   }
 
+  /** The holders that were left out of the target for a successor, because they are silent or unfit. */
+  get displaced(): readonly number[] {
+    return this.layout.now.holders.filter((member) => {
+      const { isLeaving, isMissed, isUnfit, isGivenUp, intent } = this.at(member)
+      if (isGivenUp === true || intent !== undefined || this.isWanted(member)) return false
+      return (isLeaving === true ? isMissed : isUnfit) === true
+    })
+  }
+
   /** Whether the member has keys, and all other holders serve. */
   othersServe(member: number): boolean {
     const serves = (other: number): boolean =>

@@ -62,6 +62,21 @@ test.for<[string, Case, string]>([
     { spares: 'd', next: 'a b d', leaving: 'c', members: { c: { isMissed: true } }, silentMs: { d: 11_000 } },
     'a b c',
   ],
+  [
+    'the same with a size',
+    { size: 3, spares: 'd', next: 'a b d', leaving: 'c', members: { c: { isMissed: true } }, silentMs: { d: 11_000 } },
+    'a b c',
+  ],
+  [
+    'the successor of a full disk has gone',
+    { spares: 'd', next: 'a b d', members: { c: { isUnfit: true } }, silentMs: { d: 11_000 } },
+    'a b c',
+  ],
+  [
+    'the successor of a full disk has gone, with a size',
+    { size: 3, spares: 'd', next: 'a b d', members: { c: { isUnfit: true } }, silentMs: { d: 11_000 } },
+    'a b c',
+  ],
   ['one of four may restart', RESTART, 'a b c (d)'],
   ['it may restart beside a weak map', { ...RESTART, write: '1' }, 'a b c (d)'],
   ['it may restart, and writes need it', { ...RESTART, write: '3' }, 'a b c'],
