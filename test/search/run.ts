@@ -300,9 +300,24 @@ export class Run {
     )
   }
 
+  /** If all members run and several have lost their votes with their disks, the runbook has the operator stop one of those. */
+  async #stopOneWithoutVotes(): Promise<void> {
+    const { pods, controller, mayHaveLostQuorum, amnesias } = this.#site
+    const [first] = this.#holders
+    const members = first?.machine.run(() => first.node?.members()) ?? []
+    if (!mayHaveLostQuorum || amnesias.length > 0 || members.some(({ state }) => state !== 'reachable')) return
+    const [, second] = members.filter(({ refuses }) => refuses.includes('cp-votes'))
+    const pod = second && this.#holders.find(({ node }) => node?.id === second.id)
+    if (pod === undefined) return
+    controller.retired.add(pod.slot)
+    await pods.delete(pod)
+    await sleep(CALL_MS)
+  }
+
   /** The operator runs `quorate recover`: for the members that cannot be reached, and then for the debts. Returns whether it did. */
   async #recover(): Promise<boolean> {
     const site = this.#site
+    await this.#stopOneWithoutVotes()
     const [pod] = this.#holders
     const changes = pod?.node?.memberChanges
     if (pod === undefined || changes === undefined) return false

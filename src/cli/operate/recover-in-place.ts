@@ -40,8 +40,10 @@ export async function recoverInPlace(command: Command, input: Input, output: Out
         givenUp: [],
       })
     }
-    // A member that is recovering its own data may lack writes too.
-    const unsure = client.members().flatMap(({ id, refuses }) => (refuses.includes('reads') ? [id] : []))
+    // A member that is recovering its own data or votes may lack writes too.
+    const unsure = client
+      .members()
+      .flatMap(({ id, refuses }) => (refuses.includes('reads') || refuses.includes('cp-votes') ? [id] : []))
     output.remark(
       `giving up ${lost.join(', ')}. Leases that they may have granted have to end first: a minute by default`,
     )

@@ -130,6 +130,24 @@ test('in place: the one that is left gives up the others once they are named, an
   for (const map of maps) expect(await map.update('k', (value) => Number(value) + 1)).toBe(2)
 })
 
+test('in place, after two replicas have come back empty: names the maps that can lack writes, and both others vote', async () => {
+  await using cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200, leaseMsMax: 500 })
+  const a = cluster.node('a')
+  const maps = [a.map('carts'), a.map('everywhere', { w: 3 }), a.map('stock', { mode: 'cp' })]
+  for (const map of maps) await map.set('k', 1)
+  await a.repair()
+  await Promise.all(['b', 'c'].map((id) => cluster.kill(id)))
+  await Promise.all(['b', 'c'].map((id) => cluster.restart(id)))
+  await expect
+    .poll(() => a.members().map(({ refuses }) => refuses), { timeout: 30_000 })
+    .toEqual([[], ['cp-votes'], ['cp-votes']])
+  await a.repair()
+  await cluster.kill('c')
+  const { stdout } = await runCommand(recoverCommand, NOWHERE, ['--replica', a.url, '--confirm', 'c', '--json'])
+  expect(JSON.parse(stdout)).toEqual({ givenUp: ['c'], members: ['a', 'b'], mayLackWrites: ['carts', 'stock'] })
+  for (const map of maps) expect(await map.update('k', (value) => Number(value) + 1)).toBe(2)
+})
+
 test('the folder of open(): stands for the replica in it', async () => {
   const store = await open({ dataDir: path.join(dataDir, 'service') })
   await store.map('carts').set('alice', 1)
