@@ -4,6 +4,7 @@
  */
 import { presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { indexOf } from '../model/membership/membership.ts'
+import { hasLonePlace } from '../model/membership/places.ts'
 import { setTarget, type Outcome, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
 import { ELASTIC } from './elastic-target.ts'
 import { FIXED_SIZE } from './fixed-size-target.ts'
@@ -69,15 +70,24 @@ function withMissed(roster: Roster, holders: readonly number[]): ClusterLayout {
  */
 export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): ClusterLayout {
   const { fleet, now, next } = layout
-  if (fleet === undefined || next !== undefined) return layout
+  if (fleet === undefined || (next !== undefined && !awaitsLoneHandover(layout))) return layout
   const definitions = facts.definitions.filter(({ read, write }) => namesReplicas(read) || namesReplicas(write))
   const { isPinned = false, size, ...elastic } = fleet
   if (definitions.length === 0) return isPinned ? { ...layout, fleet: elastic } : layout
   if (size !== undefined) return layout
   const canGrow = (): boolean =>
     findRoleProblem(layout, rolesFor(layout, presentIn(layout), facts), { ...facts, definitions }) === undefined
-  if ((now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)) && canGrow()) return layout
-  return { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
+  const pinned: ClusterLayout = { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
+  if (awaitsLoneHandover(layout) && hasLonePlace(pinned)) return pinned
+  const isStarting = now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)
+  return next !== undefined || (isStarting && canGrow()) ? layout : pinned
+}
+
+/** Whether the only holder stops beside one newcomer, as in the deploy of a single process. */
+function awaitsLoneHandover(layout: ClusterLayout): boolean {
+  const { now, members, jointSince } = layout
+  const stops = now.holders.length === 1 && now.holders.every((holder) => members[holder]?.intent === 'stops')
+  return stops && jointSince === undefined && presentIn(layout).length === 2
 }
 
 /** The stopping members that may close with their keys: all if none stays, and else one that the others can do without. */

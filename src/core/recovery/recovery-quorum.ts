@@ -14,6 +14,7 @@
 import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { applicableExpressions, layoutOf } from '../model/membership/prove-quorums.ts'
 import { only, type MemberSet } from '../model/membership/member-set.ts'
+import type { ClusterLayout } from '../model/membership/layout.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { partsOf, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
 import { isCount, withCopies } from '../model/options/copies.ts'
@@ -112,7 +113,7 @@ export class RecoveryQuorum {
 export function quorumsOn(
   list: PreferenceList,
   definition: KeyspaceDefinition,
-  membership: Pick<Membership, 'members'>,
+  membership: Pick<Membership, 'layout' | 'members'> | ClusterLayout,
 ): ListQuorums {
   const { length } = list.replicas
   const compiled = (text: string): readonly Quorum[] => {

@@ -44,3 +44,32 @@ test('a map with quorums that name the first process is created before the other
     await sleep(30_000)
     expect(await keysIn(rack.node('b'), 'drafts')).toEqual(KEYS)
   }))
+
+test.for([
+  ['with a size of 1', { size: 1 }],
+  ['without a size', {}],
+] as const)('a lone process that quorums name, %s: hands its keys and its name over in each deploy', ([, settings]) =>
+  inRack({ ...settings, isInMemory: true }, async (rack) => {
+    const draftsOn = (name: string) => rack.node(name).map('drafts', { write: 'all of (a)' })
+    const countsOn = (name: string) => rack.node(name).map<number>('counts', { mode: 'cp', phase2: 'all of (a)' })
+    await rack.fleet('a')
+    await draftsOn('a').setMany(KEYS.map((key) => [key, 1] as const))
+    await countsOn('a').set('calls', 0)
+    let calls = 0
+    for (const [old, next] of [
+      ['a', 'b'],
+      ['b', 'c'],
+    ] as const) {
+      await rack.fleet(next)
+      await sleep(2_000)
+      const stopped = rack.stop(old)
+      while (rack.isOpen(old)) {
+        await draftsOn(next).set('last', calls)
+        expect(await countsOn(next).update('calls', (count = 0) => count + 1)).toBe(++calls)
+        await sleep(10)
+      }
+      expect([(await stopped).error, rack.node(next).id]).toEqual([undefined, 'a'])
+      expect([rack.copiesOn(next, 'drafts'), await draftsOn(next).get('last')]).toEqual([KEYS.length, calls - 1])
+    }
+  }),
+)

@@ -8,6 +8,7 @@
  *
  * In the middle of a move a key has two lists, and calls need their quorum in each.
  */
+import { hasLonePlace, withPlaces } from './places.ts'
 import { hashString } from '../../base/hash.ts'
 import { isIn, setOf, type MemberSet } from './member-set.ts'
 import { withCopies } from '../options/copies.ts'
@@ -125,7 +126,8 @@ export class Placements {
 /** A cluster in which these roles are the only ones. */
 export function settledIn(layout: ClusterLayout, now: Roles): Pick<Membership, 'layout' | 'members'> {
   const { next: _, jointSince: __, ...rest } = layout
-  return { layout: { ...rest, now }, members: layout.members }
+  const settled = hasLonePlace(layout) ? withPlaces({ ...rest, now }) : { ...rest, now }
+  return { layout: settled, members: settled.members }
 }
 
 export class Placement {

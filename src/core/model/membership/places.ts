@@ -28,6 +28,14 @@ export function nameFor({ members }: ClusterLayout, id: string): string {
   return publicName(members.find((member) => member.id === id) ?? { id })
 }
 
+/**
+ * Whether a fleet has one place, and one holder in it. Every quorum is then that holder, so the place can pass in a move even if quorums
+ * name it. There is no other replica from which a successor could recover.
+ */
+export function hasLonePlace({ fleet, now, members }: ClusterLayout): boolean {
+  return fleet?.size === 1 && now.holders.every((holder) => publicName(members[holder] as Member) === LETTERS[0])
+}
+
 /** The ids that a new member can take, in order. */
 export function freeIds(layout: ClusterLayout): readonly string[] {
   const members = presentIn(layout).map((member) => layout.members[member] as Member)

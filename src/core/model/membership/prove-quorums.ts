@@ -8,11 +8,11 @@
 import { invalid, QuorateError } from '../../base/errors.ts'
 import type { KeyspaceDefinition } from '../options/keyspace-definition.ts'
 import type { ResolvedKeyspace } from '../options/options.ts'
-import type { Member } from './layout.ts'
+import type { ClusterLayout, Member } from './layout.ts'
 import type { Membership } from './membership.ts'
 import { inEffect, placementOf, settledIn, type PreferenceList } from './placement.ts'
 import { meets, type Expression } from '../quorum/expression.ts'
-import { publicName } from './places.ts'
+import { hasLonePlace, placesOf, publicName } from './places.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
@@ -105,8 +105,10 @@ export function applicableExpressions(text: string, layout: Layout): readonly Ex
 }
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */
-export function layoutOf(list: PreferenceList, membership: Pick<Membership, 'members'>, zone: string): Layout {
-  const replicas = list.replicas.map((replica) => publicName(membership.members[replica] as Member))
+export function layoutOf(list: PreferenceList, cluster: Cluster | ClusterLayout, zone: string): Layout {
+  // During the move of a lone place, its name stands for the holder in one list and for the successor in the other.
+  const isLone = list.replicas.length === 1 && hasLonePlace('layout' in cluster ? cluster.layout : cluster)
+  const replicas = isLone ? placesOf(1) : list.replicas.map((replica) => publicName(cluster.members[replica] as Member))
   return { replicas, zones: list.zones, zone }
 }
 
