@@ -4,6 +4,9 @@
  * No dot is assigned twice, and no write gets two, however often and late its request arrives. Duplicates are
  * recognised by the stored record, by the last requests of each sender, and by the floor of removed records.
  *
+ * Only the first request of an update can get a dot. A repeated one learns that dot or is refused, because the refusal of any copy
+ * makes the caller run its function again.
+ *
  * Every dot lies above the counters of all records that have left the replica (tombstones/erased-dots.ts). A write's
  * context includes the counters that it skips, so the record's context has no gap.
  *
@@ -248,17 +251,20 @@ export class DotAssigner {
       return { code: 'bad-context', detail: 'the context names writes that this key never had' }
     }
     if (request.replaces === 'held' || request.replaces === 'merges') return undefined
-    if (state.isOrderedElsewhere === true) return { code: 'not-current', detail: '' }
-    if (
-      isConditional(request.replaces) &&
-      !this.turns.admits(request, { from, isCurrent: !hasUnseen(current, request.context), nowMs })
-    )
-      return { code: 'not-current', detail: '' }
+    if (isConditional(request.replaces)) {
+      const isCurrent = !hasUnseen(current, request.context)
+      // The first request may still be under way on an earlier link, and nothing else would refuse it.
+      if (again && isCurrent) this.#retried.note(request)
+      if (again) return whyNotYet(request, state) ?? NOT_CURRENT
+      if (state.isOrderedElsewhere === true || !this.turns.admits(request, { from, isCurrent, nowMs }))
+        return NOT_CURRENT
+    }
     const over = whyOverBudget(current, request, this.#config.options)
     return over === undefined ? undefined : { code: 'too-many-siblings', detail: `${over}; read the key first` }
   }
 }
 
+const NOT_CURRENT: Refusal = { code: 'not-current', detail: '' }
 const TOO_LARGE: Refusal = {
   code: 'too-large',
   detail: 'the value would exceed valueBytesMax, or the range of exact numbers',

@@ -47,9 +47,9 @@ export class ReplayGuard {
 const RETRIED_MAX = 65_536
 
 /**
- * Operations whose dot was assigned on a retry. The first request may be delayed on another link until the record has
- * forgotten the write, and must be refused then. Requests to an earlier run of the replica are refused anyway, so this
- * need not be on disk.
+ * Operations that a retry has decided: it got the dot, or was refused for good. The first request may be delayed on another
+ * link, and must be refused although the record does not name the write. Requests to an earlier run of the replica are refused
+ * anyway, so this need not be on disk.
  */
 export class Retried {
   readonly #stamps = new RecentMap<number, number>(RETRIED_MAX)
@@ -60,7 +60,7 @@ export class Retried {
     this.#floor = Math.max(this.#floor, this.#stamps.set(op, at) ?? 0)
   }
 
-  /** Whether a retry of this operation got a dot, or may have. */
+  /** Whether a retry has decided this operation, or may have. */
   has({ op, at }: { readonly op: number; readonly at: number }): boolean {
     return this.#stamps.get(op) !== undefined || at <= this.#floor
   }

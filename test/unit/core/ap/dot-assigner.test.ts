@@ -130,16 +130,32 @@ test('a write that may have left a replica before its crash: is recognised, and 
   expect(bench.assign('k', { op: 101 + UNFLUSHED })).toMatchObject({ kind: 'refused', code: 'too-late' })
 })
 
+describe('a repeated request of an update', () => {
+  const update = { op: 100, replaces: 'current' } as const
+
+  test('learns the dot of the first one', () => {
+    const bench = new Bench()
+    const { counter } = bench.assign('k', update)
+    expect(bench.assign('k', { ...update, again: true })).toMatchObject({ kind: 'assigned', counter })
+  })
+
+  test('that overtakes the first one: is refused, and so is the first', () => {
+    const bench = new Bench()
+    const answers = [bench.assign('k', { ...update, again: true }, CLIENT), bench.assign('k', update)]
+    expect(answers).toMatchObject([{ code: 'not-current' }, { kind: 'refused' }])
+  })
+})
+
 describe('after a record with dot 40 and time 50 has left', () => {
   const own = ({ disk }: Bench, counter: number): DottedRecord =>
     deltaOf({ op: 800 + counter, at: 50, value: null, context: EMPTY_CONTEXT }, { actor: disk.incarnation, counter })
   const after = (cause: 'collected' | 'moved', bench = new Bench()): Bench => bench.removed('k', own(bench, 40), cause)
 
-  test.for(['collected', 'moved'] as const)('%s: a retry up to that time is refused, and nothing else', (cause) => {
+  test.for(['collected', 'moved'] as const)('%s: only a retry up to that time is in doubt', (cause) => {
     const bench = after(cause)
     const attempts = [{ at: 50, again: true }, { at: 51, again: true }, { at: 50 }]
     const answers = attempts.map((more) => bench.assign('k', { replaces: 'current', ...more }, CLIENT))
-    expect(answers).toMatchObject([{ code: 'too-late' }, { counter: 41 }, { code: 'not-current' }])
+    expect(answers).toMatchObject([{ code: 'too-late' }, { code: 'not-current' }, { counter: 41 }])
   })
 
   test('moved: only updates get a dot, and their context has no dot that may be alive elsewhere', () => {

@@ -31,3 +31,21 @@ test('a dot that was sent before its flush: is acknowledged only after that flus
   host.respond(assign, { kind: 'written', round: 0 })
   expect(host.results).toMatchObject([{ receipt: { reached: 3 } }])
 })
+
+test.for([
+  [0, 'none'],
+  [1_000, 'unknown'],
+] as const)(
+  'a change that is refused after %d ms because the value is too large: has the outcome %s',
+  ([ms, outcome]) => {
+    const host = new HostedCoordinator({ membership: membersNamed('abc'), wallMs: WALL_MS })
+    for (const replica of [0, 1, 2]) host.meet(replica, { incarnation: 100 + replica })
+    const keyspace = host.keyspaceOf('tags', { mode: 'ap', sloppy: true })
+    const call = { kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1), replaces: 'merges' } as const
+    const [assign] = sentBy(host.call(call)) as [Sent]
+    const repeats = sentBy(host.tick(ms)).filter(({ message }) => message.kind === 'assign')
+    expect(repeats).toHaveLength(outcome === 'none' ? 0 : 1)
+    host.respond(assign, { kind: 'refused', round: 0, code: 'too-large', detail: '' })
+    expect(host.results).toMatchObject([{ code: 'QUORATE_LIMIT', outcome }])
+  },
+)
