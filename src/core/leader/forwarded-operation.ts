@@ -95,6 +95,10 @@ export class ForwardedOperation extends RegisterWrite {
   #isPredicted = false
   /** How long the leader may keep its attempt waiting (key-turns.ts). */
   #turnWaitMs = 0
+  /** Whether an attempt was computed for an absent key. Unlike other revisions, that state can come back. */
+  #mayCreate = false
+  /** The error of the function, while such an attempt is being cancelled. */
+  #thrown: Verdict | undefined
 
   constructor(plan: RegisterWritePlan, leaders: LeaderSearch) {
     super(plan, leaders)
@@ -293,10 +297,10 @@ export class ForwardedOperation extends RegisterWrite {
       this.#computeValue(reported.now, by, turn)
       return
     }
-    const verdict: Verdict =
-      reported.kind === 'applied'
-        ? { kind: 'applied', now: { value: this.#value, revision: reported.now.revision } }
-        : reported
+    let verdict: Verdict = reported
+    if (reported.kind === 'applied')
+      verdict = { kind: 'applied', now: { value: this.#value, revision: reported.now.revision } }
+    else if (reported.kind === 'cancelled') verdict = this.#thrown ?? reported
     // These two say that an attempt took effect, or may have. If the call fails, it is in doubt.
     if (reported.kind !== 'forgotten' && reported.kind !== 'repeated') this.#unanswered = 0
     if (this.#isUpdate && reported.kind === 'repeated') super.proposed(reported, undefined)
@@ -365,6 +369,7 @@ export class ForwardedOperation extends RegisterWrite {
         super.proposed({ kind: 'applied', now: { value: change.value, revision: 0 } }, undefined)
         return change
       case 'update': {
+        if (this.#thrown !== undefined) return { kind: 'cancel' }
         if (this.#read === undefined || this.#newValue === undefined) {
           return this.isRetry ? PROBE : { kind: 'read', isFresh: false }
         }
@@ -414,12 +419,16 @@ export class ForwardedOperation extends RegisterWrite {
       const roundTripMs = this.#leaders.latencyMs(this.list.replicas[this.#position] as number)
       this.#turnWaitMs = Math.max(isContended ? UPDATE_TURN_MS_MAX : 0, UPDATE_WAIT_ROUND_TRIPS * roundTripMs)
       turn.restartHedgeTimer()
+      this.#mayCreate ||= from.revision === 0 && others === undefined
       this.#read = from
       this.#newValue = made
       turn.queue()
     } catch (error) {
       if (isNew && this.#leaders.changes.waits(this)) return this.#awaitEarlier()
-      this.conclude({ kind: 'threw', error }, new LeaderRound(this, by, this.#leaderPosition), turn)
+      this.#thrown = { kind: 'threw', error }
+      // A caller that has named the operation may use it again, so that one is not cancelled.
+      if (this.#mayCreate && this.#unanswered > 0 && !this.#wasRetry) return turn.queue()
+      this.conclude(this.#thrown, new LeaderRound(this, by, this.#leaderPosition), turn)
     }
   }
 }

@@ -130,8 +130,7 @@ export class KeyspaceLeader implements RoundRunner {
   #admit(call: LeaderCall, now: Now, step: Step): void {
     if (!this.check(now, step)) return call.failed('not-leader', now, step)
     const { change } = call.attempt
-    if (change.kind !== 'read' && this.#isCancelled(call))
-      return call.respond({ kind: 'cancelled' }, undefined, now, step)
+    if (change.kind !== 'read') this.#recognise(call)
     this.#makeRoom(call)
     if (call.others !== undefined) return this.#serveTransaction(call, call.others, now, step)
     const entry = this.#entryOf(call.key)
@@ -213,13 +212,12 @@ export class KeyspaceLeader implements RoundRunner {
     }
   }
 
-  /** Whether the call must not be applied any more. Also recognises an attempt that arrives after its retry. */
-  #isCancelled(call: LeaderCall): boolean {
+  /** Marks an attempt that arrives after its retry. Only the register tells what became of the operation. */
+  #recognise(call: LeaderCall): void {
     const { attempt } = call
-    if (this.#cancelled.has(attempt)) return true
+    if (this.#cancelled.has(attempt)) attempt.isRefused = true
     if (call.isRetry) this.#retried.note(attempt)
     else if (this.#retried.has(attempt)) call.isRetry = true
-    return false
   }
 
   #startTerm(generation: number, now: Now, step: Step): void {
@@ -253,8 +251,10 @@ export class KeyspaceLeader implements RoundRunner {
   #run(entry: LeaderEntry, now: Now, step: Step): void {
     if (entry.isBusy || !this.#isCurrent(entry)) return
     if (entry.waiting.some(({ isOver }) => isOver)) entry.waiting = entry.waiting.filter(({ isOver }) => !isOver)
-    this.#refuseCancelled(entry, now, step)
     if (entry.waiting.length === 0) return
+    // Another attempt of an operation can have failed for good while this one waited.
+    for (const { attempt } of entry.waiting)
+      if (attempt.change.kind === 'set' && this.#cancelled.has(attempt)) attempt.isRefused = true
     const { keyspace } = this.#host
     const list = keyspace.listOf(entry.key)
     const { state, accepted = NO_BALLOT } = entry
@@ -265,17 +265,6 @@ export class KeyspaceLeader implements RoundRunner {
       now.monoMs,
     )
     this.#host.run(round, now, step)
-  }
-
-  /** Refuses attempts that arrived while another attempt of their operation failed for good. */
-  #refuseCancelled(entry: LeaderEntry, now: Now, step: Step): void {
-    const isRefused = ({ attempt }: LeaderCall): boolean => {
-      return attempt.change.kind === 'set' && this.#cancelled.has(attempt)
-    }
-    if (!entry.waiting.some(isRefused)) return
-    const refused = entry.waiting.filter(isRefused)
-    entry.waiting = entry.waiting.filter((call) => !refused.includes(call))
-    for (const call of refused) call.respond({ kind: 'cancelled' }, undefined, now, step)
   }
 
   #roundSucceeded(entry: LeaderEntry, round: Proposal, now: Now, step: Step): void {

@@ -18,7 +18,7 @@ export interface LeaderCall extends Queued {
    * (paxos/joined-registers.ts).
    */
   readonly others?: readonly string[] | undefined
-  readonly attempt: Attempt & { history?: OperationHistory | undefined }
+  readonly attempt: Attempt & { history?: OperationHistory | undefined; isRefused?: boolean }
   /** Whether it may have been sent before. */
   isRetry: boolean
   /** The result. `round` served the call, and is omitted for a read under the lease. */

@@ -110,6 +110,8 @@ export interface Attempt extends OperationStamp {
   readonly change: RegisterChange | JournalChange
   /** Whether an earlier call may have proposed it. If the state no longer lists it, its result is then unknown. */
   readonly isRetry: boolean
+  /** Whether the leader may have told the caller that the operation has failed. It then gets any verdict but `applied`. */
+  readonly isRefused?: boolean
   /** The fencing token, if any. */
   readonly token?: number | undefined
   /** A leader's history, in addition to the state's list. Only for retries. */
@@ -204,14 +206,15 @@ export function decide(state: RegisterState, attempt: Attempt, passed: readonly 
   }
   const now = visibleIn(state)
   if (change.kind === 'set') {
-    const { value, ifRevision, ifContent } = change
+    const { ifRevision, ifContent } = change
     // A prediction can come true after a later attempt has got its final answer, so it counts only for the first.
     const isMispredicted = ifContent !== undefined && (attempt.isRetry || !hasContent(now, ifContent))
     if (isMispredicted || (ifRevision !== undefined && ifRevision !== now.revision)) {
       return { state, verdict: { kind: 'condition-failed', now } }
     }
-    return applied(state, value, attempt, change.expires)
   }
+  if (attempt.isRefused === true) return { state, verdict: { kind: 'cancelled' } }
+  if (change.kind === 'set') return applied(state, change.value, attempt, change.expires)
   try {
     const value = change.change(now)
     if (change.deletes !== true) return applied(state, value, attempt, updatedExpiry(change, now))

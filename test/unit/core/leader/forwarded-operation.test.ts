@@ -117,6 +117,30 @@ test.for([
   },
 )
 
+test.for([
+  [{ kind: 'cancelled' }, { message: 'taken' }],
+  [
+    { kind: 'repeated', revision: 7 },
+    { value: Uint8Array.of(1), revision: 7 },
+  ],
+] as const)(
+  'a function throws while its attempt on an absent key has no answer: that is settled, as %o',
+  ([end, result]) => {
+    const { turn, submitted, answer } = updateOf(({ value }) => {
+      if (value !== null) throw new Error('taken')
+      return Uint8Array.of(1)
+    })
+    submitted()
+    answer(resultOf({ kind: 'read', now: { value: null, revision: 0 } }))
+    submitted()
+    submitted()
+    answer(resultOf({ kind: 'condition-failed', now: now(5) }))
+    expect(submitted()).toEqual({ kind: 'cancel' })
+    answer(resultOf(end))
+    expect(turn.result).toMatchObject(result)
+  },
+)
+
 test('an attempt without an answer, and one that is turned down twice: the first can still take effect', () => {
   const { operation, turn, submitted, answer } = updateOf()
   submitted()

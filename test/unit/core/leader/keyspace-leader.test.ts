@@ -241,6 +241,27 @@ test('two attempts in one round, and a change between them that meets their cond
   expect(bench.records.get('a')?.state.revision).toBe(3)
 })
 
+test('a further retry of a change whose condition has failed: learns of the condition too', () => {
+  const bench = knowing('a')
+  const kinds = [1, 2].map(() => {
+    const result = bench.call({ op: 2, change: { ...SET, ifRevision: 0 }, isRetry: true })
+    bench.answer()
+    return result.kind
+  })
+  expect(kinds).toEqual(['condition-failed', 'condition-failed'])
+})
+
+test('an applied change, and more failed retries than the leader remembers: settling finds the change', () => {
+  const bench = knowing('a')
+  bench.call({ op: 1, at: 200 })
+  bench.answer()
+  for (let op = 2; op < 70_000; op++) bench.call({ op, at: 200 + op, change: { ...SET, ifRevision: 0 }, isRetry: true })
+  bench.answer()
+  const settled = bench.call({ op: 1, at: 200, change: { kind: 'cancel' }, isRetry: true })
+  bench.answer()
+  expect(settled.kind).toBe('repeated')
+})
+
 test('an attempt that arrives while its retry fails, after a change that meets its condition: is cancelled', () => {
   const bench = knowing('a')
   const attempt = { op: 2, change: { ...SET, ifRevision: 3 } }
