@@ -111,6 +111,11 @@ export class Rack {
     for (const from of names) this.#world.network.slow({ from, to, delayMs })
   }
 
+  /** Ends the connections between two machines, as a proxy does when it reloads. */
+  resetConnections(one: string, other: string): void {
+    this.#world.network.reset(({ from, to }) => from === one && to === other)
+  }
+
   forgetConnections(name: string): void {
     this.#world.network.forget(({ from }) => from === name)
   }

@@ -238,3 +238,26 @@ test.for<MapOptions<number>>([{}, { conflicts: 'lww' }, { mode: 'cp' }])(
       expect(await logins.has('alice')).toBe(false)
     }),
 )
+
+test('connections are reset under updates of one key: each acknowledged one counts', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const callers = { acknowledged: [] as string[], areStopped: false }
+    const calling = ['a', 'b', 'c'].map(async (name) => {
+      for (let at = 0; !callers.areStopped; at++) {
+        await add(rack.node(name), 'cart', name + at).then(
+          () => callers.acknowledged.push(name + at),
+          (error: unknown) => expect(error).toMatchObject({ outcome: 'unknown' }),
+        )
+        await sleep(10)
+      }
+    })
+    for (const pair of ['ab', 'bc', 'ca', 'ab', 'bc', 'ca']) {
+      await sleep(600)
+      rack.resetConnections(pair.charAt(0), pair.charAt(1))
+    }
+    callers.areStopped = true
+    await Promise.all(calling)
+    const cart = await rack.node('a').map<string[]>('carts').get('cart')
+    expect(callers.acknowledged.filter((item) => cart?.includes(item) !== true)).toEqual([])
+  }))
