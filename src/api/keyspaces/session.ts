@@ -113,7 +113,7 @@ export class Session {
     const isAll = covers(context, seen.context)
     // What a majority once had stays safe, however few replicas a later read asks.
     const isSafe = seen.exposedIn === undefined && covers(seen.context, context)
-    if (receipt !== undefined && !isSafe) seen.exposedIn = isAll ? exposedIn : (seen.exposedIn ?? exposedIn)
+    if (receipt !== undefined && !isSafe) seen.exposedIn = isAll ? exposedIn : earlierOf(seen.exposedIn, exposedIn)
     seen.context = isAll ? context : joinContexts(seen.context, context)
   }
 
@@ -151,6 +151,10 @@ export function checkSession(session: unknown): Session {
   const { seen, see, checkRoom } = Object(session) as Partial<Session>
   if ([seen, see, checkRoom].every((method) => typeof method === 'function')) return session as Session
   throw invalid(`session is ${shown(session)}: use one from store.session()`)
+}
+
+function earlierOf(one: number | undefined, other: number | undefined): number | undefined {
+  return one === undefined ? other : Math.min(one, other ?? one)
 }
 
 /** Keyspace names contain no slash. */

@@ -28,7 +28,7 @@ import { findDisjoint, implies } from '../model/quorum/intersect.ts'
 import { ANY, countOf, dependsOnOwnZone, levelName, plainLevel, type Level } from '../model/quorum/level.ts'
 import { parseExpression } from '../model/quorum/parse-expression.ts'
 import { BothQuorums } from '../model/quorum/both-quorums.ts'
-import { POSITIONS_MAX, type ListQuorum } from '../model/quorum/quorum.ts'
+import { CountQuorum, firstPositions, POSITIONS_MAX, type ListQuorum } from '../model/quorum/quorum.ts'
 import {
   isExpression,
   isLevel,
@@ -211,7 +211,8 @@ export class Keyspace {
       if (level === undefined) return { ...this.#defaultChoice(side, list), sloppy: true }
       if (level === ANY) return { ...this.#levelChoice(side, list, 1), level: ANY, sloppy: true }
     }
-    return level === undefined ? this.#defaultChoice(side, list) : this.#levelChoice(side, list, level)
+    const choice = level === undefined ? this.#defaultChoice(side, list) : this.#levelChoice(side, list, level)
+    return side === 'write' && choice.strict && this.definition.mode === 'ap' ? beyondSynced(list, choice) : choice
   }
 
   /** While the options are being changed, calls need the quorums from before as well (options/revision.ts). */
@@ -388,6 +389,18 @@ export class Keyspace {
   #layoutOf(list: PreferenceList): ReturnType<typeof layoutOf> {
     return layoutOf(list, this.#owner.membership, this.#owner.zone)
   }
+}
+
+/** A member that has begun its last sync owes nothing when it is replaced, so it must not have the only copy of a strict write. */
+function beyondSynced({ replicas, synced = 0 }: PreferenceList, choice: Choice): Choice {
+  if (synced === 0 || replicas.length === 1) return choice
+  if (!replicas.some((_, at) => choice.quorum.met(synced & (1 << at)))) return choice
+  const staying = firstPositions(replicas.length) & ~synced
+  const further =
+    staying === 0
+      ? new CountQuorum(2, synced, 'a second one while all are stopping or restarting')
+      : new CountQuorum(1, staying, 'one that is not stopping or restarting')
+  return { ...choice, quorum: new BothQuorums(choice.quorum, further) }
 }
 
 /** While keys move, a call needs a joint quorum of the old and new replicas, and has the guarantees common to both. */

@@ -121,11 +121,13 @@ export class Receipt {
 
   /**
    * @internal The number of the call's layout if the result is *exposed*: known to be on one replica or on a minority only, so that the
-   * cluster could go on without it.
+   * cluster could go on without it. It is -1, which precedes every layout, if no layout would record that loss.
    */
   get exposedIn(): number | undefined {
     const { list, current } = this.#facts
-    return count(current) > Math.max(1, list.replicas.length / 2) ? undefined : (list.layoutNumber ?? 0)
+    const { replicas, layoutNumber = 0, synced = 0 } = list
+    if (count(current) > Math.max(1, replicas.length / 2)) return undefined
+    return current !== 0 && (current & ~synced) === 0 ? -1 : layoutNumber
   }
 
   /** The level of the call in its canonical form: `2`, `local-quorum`. */

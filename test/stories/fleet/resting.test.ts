@@ -45,6 +45,24 @@ test.for([{}, { size: 3 }])('a member of a fleet with %j that rests and never re
   }),
 )
 
+test('a member rests, starts again in a minority, and is replaced: strict reads miss no write at w: 1', () =>
+  inRack({ size: 5 }, async (rack) => {
+    await settledFleet(rack, 'abcde')
+    await rack.node('c').map('events', { r: 3, w: 1 }).set('first', 1)
+    await rack.stop('c')
+    rack.cutOff('cd')
+    await rack.fleet('c')
+    await sleep(3_000)
+    const writes = await Promise.allSettled(KEYS.map((key) => rack.node('c').map('events').set(key, 1)))
+    const written = KEYS.filter((_, at) => writes[at]?.status === 'fulfilled')
+    rack.heal()
+    rack.cutOff('c')
+    await rack.fleet('f')
+    await sleep(30_000)
+    expect(written.length).toBeGreaterThan(0)
+    expect(await keysIn(rack.node('a'), 'events')).toEqual(written)
+  }))
+
 test('a fleet of five that is scaled down: has three copies of each key again after two minutes', () =>
   inRack({}, async (rack) => {
     await settledFleet(rack, 'abcde')

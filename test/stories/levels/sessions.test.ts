@@ -174,6 +174,20 @@ test.for(KINDS)(
     }),
 )
 
+test('a pod stops, starts again behind a partition, takes a write, and is replaced: reads fail', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('c').map('drafts').set('earlier', 'first', { level: 'all' })
+    await collect(rack, 'earlier')
+    await rack.stop('c')
+    rack.cutOff('c')
+    await rack.fleet('c')
+    const token = await inSession(rack, 'c', (drafts) => drafts.set('mine', 'first'))
+    await rack.fleet('d')
+    await sleep(150_000)
+    expect(await answersOf(draftsOf(rack, 'a', token), 'mine')).toEqual(TIMEOUTS)
+  }))
+
 test.for(KINDS)(
   'in a map with %j, the disk with a new key is lost: reads fail until the session sets it again',
   (options) =>

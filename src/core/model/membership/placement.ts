@@ -41,6 +41,11 @@ export interface PreferenceList {
   readonly joint?: readonly [now: PreferenceList, next: PreferenceList]
   /** The number of the layout from which the list of a key follows. */
   readonly layoutNumber?: number
+  /**
+   * The positions of members that have begun their last sync (`Member.sync`). The fleet can replace them without a debt or a
+   * recorded loss, whatever they store afterwards.
+   */
+  readonly synced?: number
 }
 
 /** The partition of a key, which is the same in every keyspace. */
@@ -236,7 +241,9 @@ export class Placement {
     const replicas = this.#orders.get(name) ?? order
     this.#orders.set(name, replicas)
     const { members, number: layoutNumber } = this.#layout
-    return { partition, replicas, zones: replicas.map((index) => members[index]?.zone ?? ''), fallbacks, layoutNumber }
+    const zones = replicas.map((index) => members[index]?.zone ?? '')
+    const synced = replicas.reduce((mask, index, at) => (members[index]?.sync ? mask | (1 << at) : mask), 0)
+    return { partition, replicas, zones, fallbacks, layoutNumber, synced }
   }
 
   /**
