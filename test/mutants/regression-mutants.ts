@@ -285,8 +285,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'failed-change-applied-in-next-round',
     file: 'core/leader/keyspace-leader.ts',
-    before: 'this.#refuseCancelled(entry, now, step)\n',
-    after: '',
+    before: "attempt.change.kind === 'set' && this.#cancelled.has(attempt)",
+    after: 'false',
     breaks: 'a final failure holds for attempts that arrived during its round',
     tests: LEADER,
   },

@@ -297,14 +297,18 @@ export class ForwardedOperation extends RegisterWrite {
       this.#computeValue(reported.now, by, turn)
       return
     }
-    let verdict: Verdict = reported
-    if (reported.kind === 'applied')
-      verdict = { kind: 'applied', now: { value: this.#value, revision: reported.now.revision } }
-    else if (reported.kind === 'cancelled') verdict = this.#thrown ?? reported
+    const verdict: Verdict =
+      reported.kind === 'applied'
+        ? { kind: 'applied', now: { value: this.#value, revision: reported.now.revision } }
+        : reported
     // These two say that an attempt took effect, or may have. If the call fails, it is in doubt.
     if (reported.kind !== 'forgotten' && reported.kind !== 'repeated') this.#unanswered = 0
     if (this.#isUpdate && reported.kind === 'repeated') super.proposed(reported, undefined)
     this.conclude(verdict, new LeaderRound(this, by, this.#leaderPosition), turn)
+  }
+
+  override conclude(verdict: Verdict, round: Round, turn: Turn): void {
+    super.conclude(verdict.kind === 'cancelled' ? (this.#thrown ?? verdict) : verdict, round, turn)
   }
 
   override error(failure: Failure, names: Names): QuorateError {
@@ -427,8 +431,10 @@ export class ForwardedOperation extends RegisterWrite {
       if (isNew && this.#leaders.changes.waits(this)) return this.#awaitEarlier()
       this.#thrown = { kind: 'threw', error }
       // A caller that has named the operation may use it again, so that one is not cancelled.
-      if (this.#mayCreate && this.#unanswered > 0 && !this.#wasRetry) return turn.queue()
-      this.conclude(this.#thrown, new LeaderRound(this, by, this.#leaderPosition), turn)
+      if (!this.#mayCreate || this.#unanswered === 0 || this.#wasRetry)
+        return this.conclude(this.#thrown, new LeaderRound(this, by, this.#leaderPosition), turn)
+      this.#attempt.change = { kind: 'cancel' }
+      turn.queue()
     }
   }
 }
