@@ -261,3 +261,14 @@ test('connections are reset under updates of one key: each acknowledged one coun
     const cart = await rack.node('a').map<string[]>('carts').get('cart')
     expect(callers.acknowledged.filter((item) => cart?.includes(item) !== true)).toEqual([])
   }))
+
+test('a connection is reset, and the new one hangs: updates with a short timeout go to the next replica in time', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await forAll((key) => add(rack.node('a'), key, 'milk'))
+    rack.resetConnections('a', 'b')
+    rack.delay('a', 'b', 60_000)
+    await sleep(20)
+    const carts = rack.node('a').map<string[]>('carts')
+    expect(await forAll((key) => carts.update(key, (cart = []) => cart, { timeoutMs: 60 }))).toEqual(ALL_MILK)
+  }))
