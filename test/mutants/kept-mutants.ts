@@ -45,7 +45,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
   {
     name: 'replaced-holder-is-no-loss',
     file: 'core/reconfiguration/plan.ts',
-    before: '...(isLoss && {',
+    before: '...(away.length > 0 && {',
     after: '...(false && {',
     breaks: 'a session does not read its write on a replaced pod as absent',
     tests: ['stories/levels/sessions.test.ts'],
@@ -53,7 +53,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
   {
     name: 'every-write-is-exposed',
     file: 'core/requests/receipt.ts',
-    before: 'count(current) > Math.max(1, list.replicas.length / 2)',
+    before: 'count(current) > Math.max(1, replicas.length / 2)',
     after: 'false',
     breaks: 'a session reads a collected key after a loss, if a majority had its write',
     tests: ['stories/levels/sessions.test.ts'],

@@ -130,8 +130,10 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
   const { copies = {}, isForced: _, ...rest } = withoutMove(layout)
   // A forced move ignores the requested copies, and any move those that were requested after its seal.
   const isPending = Object.entries(copies).some(([keyspace, n]) => next.copies[keyspace] !== n)
-  const isLoss = layout.now.holders.some((member) => !isIn(reached, member) && layout.members[member]?.sync !== 'done')
-  return { ...rest, ...(isPending && { copies }), ...(isLoss && { lossIn: layout.number + 1 }), now: next }
+  const away = layout.now.holders.filter((member) => !isIn(reached, member))
+  const isLoss = away.some((member) => layout.members[member]?.sync !== 'done')
+  const lossIn = isLoss ? layout.number + 1 : (layout.lossIn ?? 0)
+  return { ...rest, ...(isPending && { copies }), ...(away.length > 0 && { lossIn }), now: next }
 }
 
 function withoutMove(layout: ClusterLayout): ClusterLayout {

@@ -166,7 +166,7 @@ export class Keyspace {
 
   /** @internal Whether the cluster has gone on without the data of a holder since the layout with this number. */
   hasLossSince(layoutNumber: number): boolean {
-    return (this.#owner.membership.layout.lossIn ?? 0) > layoutNumber
+    return (this.#owner.membership.layout.lossIn ?? -1) > layoutNumber
   }
 
   /** One list for each set of replicas that holds keys together. */
@@ -398,7 +398,7 @@ function beyondSynced({ replicas, synced = 0 }: PreferenceList, choice: Choice):
   const staying = firstPositions(replicas.length) & ~synced
   const further =
     staying === 0
-      ? new CountQuorum(2, synced, 'a second one while all are stopping or restarting')
+      ? new CountQuorum(replicas.length, synced, 'all while each is stopping or restarting')
       : new CountQuorum(1, staying, 'one that is not stopping or restarting')
   return { ...choice, quorum: new BothQuorums(choice.quorum, further) }
 }

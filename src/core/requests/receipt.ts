@@ -121,7 +121,7 @@ export class Receipt {
 
   /**
    * @internal The number of the call's layout if the result is *exposed*: known to be on one replica or on a minority only, so that the
-   * cluster could go on without it. It is -1, which precedes every layout, if no layout would record that loss.
+   * cluster could go on without it. It is -1 if they have begun their last sync, since their loss does not raise `ClusterLayout.lossIn`.
    */
   get exposedIn(): number | undefined {
     const { list, current } = this.#facts

@@ -230,6 +230,20 @@ test.for<[string, 'one' | 'quorum', (rack: Rack) => Promise<unknown>]>([
   }),
 )
 
+test('a pod takes a write while it restarts, and stays: the key is read as absent once it is collected', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('c').map('drafts').set('other', 'first')
+    await rack.stop('c')
+    rack.cutOff('c')
+    await rack.fleet('c')
+    const token = await inSession(rack, 'c', (drafts) => drafts.set('mine', 'first'))
+    rack.heal()
+    await sleep(20_000)
+    await collect(rack, 'mine')
+    expect(await draftsOf(rack, 'a', token).get('mine')).toBeUndefined()
+  }))
+
 test('a token with exposed keys has the form that 0.5.0 reads: an id, and pairs of a name and its context', () =>
   inRack({}, async (rack) => {
     await rack.named('a')

@@ -85,7 +85,8 @@ export interface ClusterLayout {
   readonly isForced?: true
   /**
    * The number of the last layout that went on without the data of a holder, which was away or had lost its disk. Writes that only a
-   * minority had before then may be missing, so a session does not take their absence for a delete (ap/get.ts).
+   * minority had before then may be missing, so a session does not take their absence for a delete (ap/get.ts). It is 0 if all such
+   * holders had ended their last sync, so that only what they stored afterwards may be missing.
    */
   readonly lossIn?: number
   /** Omitted in a cluster without discovery. */

@@ -42,10 +42,15 @@ export interface PreferenceList {
   /** The number of the layout from which the list of a key follows. */
   readonly layoutNumber?: number
   /**
-   * The positions of members that have begun their last sync (`Member.sync`). The fleet can replace them without a debt or a
-   * recorded loss, whatever they store afterwards.
+   * The positions of members that have begun their last sync (`Member.sync`). The fleet can replace them without a debt,
+   * whatever they store afterwards.
    */
   readonly synced?: number
+}
+
+/** The sync of a member that hands its keys over never ends, so its loss is recorded like any other. */
+function hasLastSync(member: Member | undefined): boolean {
+  return member?.sync === 'done' || (member?.sync === 'pending' && member.isLeaving !== true)
 }
 
 /** The partition of a key, which is the same in every keyspace. */
@@ -242,7 +247,7 @@ export class Placement {
     this.#orders.set(name, replicas)
     const { members, number: layoutNumber } = this.#layout
     const zones = replicas.map((index) => members[index]?.zone ?? '')
-    const synced = replicas.reduce((mask, index, at) => (members[index]?.sync ? mask | (1 << at) : mask), 0)
+    const synced = replicas.reduce((mask, index, at) => (hasLastSync(members[index]) ? mask | (1 << at) : mask), 0)
     return { partition, replicas, zones, fallbacks, layoutNumber, synced }
   }
 
