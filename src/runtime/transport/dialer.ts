@@ -80,6 +80,8 @@ class WebSocketDialer implements Dialer {
   #upAt = 0
   /** The time at which a long-lived link last broke. */
   #brokeAt = -Infinity
+  /** The time at which any link last ended. */
+  #downAt = -Infinity
   #deadline: StepDeadline | undefined
   #retry: NodeJS.Timeout | undefined
   #closed = false
@@ -321,12 +323,16 @@ class WebSocketDialer implements Dialer {
     this.#problem = problem
     this.refusal = isRefusal ? refusal.closeCode : undefined
     const { handlers } = this.#options
-    if (!connection.wasUp) {
+    // The replica has accepted the WebSocket, so a further reset soon after a break is no sign that it is down.
+    const isInterrupted =
+      refusal === undefined && end.code === CLOSE.broken && performance.now() - this.#downAt < this.#limits.backoffMsMax
+    if (!connection.wasUp && !isInterrupted) {
       const reason = refusal?.reason ?? `the connection ended in the handshake: ${end.reason}`
       this.#failed({ reason: `${reason} (${this.url})`, isRefusal })
     }
-    this.#dialAgain({ refused: isRefusal, isThere: !connection.wasUp })
+    this.#dialAgain({ refused: isRefusal, isThere: !connection.wasUp && !isInterrupted })
     if (connection.wasUp) {
+      this.#downAt = performance.now()
       handlers.down(connection, end)
       // After an idle timeout the replica is probably gone.
       this.#isLikelyUp = end.code !== CLOSE.idle

@@ -2,7 +2,7 @@
 import { createHook } from 'node:async_hooks'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
-import { createServer, type AddressInfo } from 'node:net'
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { Packr } from 'msgpackr'
 import { afterEach, describe, expect, test } from 'vitest'
 import { WebSocketServer, type WebSocket } from 'ws'
@@ -199,4 +199,34 @@ describe('closing', () => {
     await until(() => sockets() === before && timers.size === 0)
     hook.disable()
   })
+})
+
+test('a link breaks, and so does the handshake of the next: the replica is not reported as unreachable', async () => {
+  const listener = await startListener({})
+  const sockets: Socket[] = []
+  const proxy = createServer((socket) => {
+    const upstream = connect(listener.subject.port, '127.0.0.1').on('error', () => socket.destroy())
+    socket.on('error', () => {}).on('close', () => upstream.destroy())
+    socket.pipe(upstream)
+    // The second connection gets only the answer to its upgrade.
+    if (sockets.push(socket) === 2) upstream.once('data', (bytes) => socket.end(bytes))
+    else upstream.pipe(socket)
+  }).listen(0, '127.0.0.1')
+  await once(proxy, 'listening')
+  const events: string[] = []
+  const note = (event: string) => (): void => void events.push(event)
+  const dialer = dial({
+    url: `ws://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    remoteId: 'b',
+    local: identity('a'),
+    handlers: { up: note('up'), down: note('down'), failed: note('failed'), refused: note('refused'), frame: () => {} },
+  })
+  await until(() => events.length === 1)
+  sockets[0]?.destroy()
+  await until(() => events.lastIndexOf('up') > 0)
+  const seen = [sockets.length, ...events]
+  await dialer.close()
+  for (const socket of sockets) socket.destroy()
+  await new Promise((resolve) => proxy.close(resolve))
+  expect(seen).toEqual([3, 'up', 'down', 'up'])
 })
