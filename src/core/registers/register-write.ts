@@ -142,7 +142,7 @@ export class RegisterWrite extends RegisterOperation {
       case 'threw':
         return turn.end(errorFrom(verdict.error))
       case 'cancelled': {
-        const message = `${this.#label}: settle() cancelled this operation; nothing was changed`
+        const message = `${this.#label}: this operation has failed before, or settle() cancelled it; nothing was changed`
         return turn.end(new QuorateError('QUORATE_FENCED', message, this.identity()))
       }
       case 'stale-token':

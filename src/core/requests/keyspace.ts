@@ -398,7 +398,7 @@ function beyondSynced({ replicas, synced = 0 }: PreferenceList, choice: Choice):
   const staying = firstPositions(replicas.length) & ~synced
   const further =
     staying === 0
-      ? new CountQuorum(replicas.length, synced, 'all while each is stopping or restarting')
+      ? new CountQuorum(replicas.length, synced, `now all ${replicas.length} since each is stopping or restarting`)
       : new CountQuorum(1, staying, 'one that is not stopping or restarting')
   return { ...choice, quorum: new BothQuorums(choice.quorum, further) }
 }
