@@ -6,7 +6,7 @@
  * this process, where they can still be refused with certainty.
  *
  * The limit works like TCP's congestion window, with pings in place of segments: it grows while calls wait for it and pings
- * return soon, and shrinks by as much as they are late at a majority of the replicas. While answers to pings are overdue,
+ * return soon, and shrinks by as much as they are late once no majority is on time. While answers to pings are overdue,
  * only the lowest limit counts.
  *
  * Pings do not wait for the disk, so they miss the queue in front of it. The response time of calls shows that one. The limit
@@ -120,12 +120,11 @@ export class CallWindow {
     // A ping passes the requests that wait in this process.
     this.#delaysMs[replica] = Math.max(tookMs - leastMs, congestion.lagMs)
     const delayMsMax = this.#delayMsMax
-    if (this.#isMajority((ms) => ms > delayMsMax && ms < Infinity)) {
+    const lateMs = this.#delaysMs.filter((ms) => ms > delayMsMax && ms < Infinity)
+    if (2 * lateMs.length >= this.#delaysMs.length) {
       // What was sent before has to be answered first.
       this.#heedsFromMs = nowMs + tookMs
-      const shorter = Math.floor(
-        this.limit * (delayMsMax / Math.min(...this.#delaysMs.filter((ms) => ms > delayMsMax))),
-      )
+      const shorter = Math.floor(this.limit * (delayMsMax / Math.min(...lateMs)))
       this.#change(Math.max(Math.min(LIMIT_MIN, this.limit), shorter))
     } else if (queuedMs > RESPONSE_MS_MAX && this.limit > LIMIT_AT_FIRST) {
       this.#heedsFromMs = nowMs + responseMs

@@ -61,3 +61,16 @@ test('calls that do not end, while replicas respond quickly: the limit doubles t
     1_024, 2_048, 2_048, 4_096,
   ])
 })
+
+test.for([
+  [3, 1, 1_024],
+  [3, 2, 512],
+  [4, 1, 1_024],
+  [4, 2, 512],
+] as const)('of %d replicas, %d answer a ping after two heartbeats: the limit is %d', ([replicas, late, limit]) => {
+  const peers = { local: 0, linkTo: () => new LinkEstimate() }
+  const window = new CallWindow({ replicas, peers, heartbeatMs: 1_000, inFlightMax: 8_192 })
+  for (let replica = 1; replica <= late; replica++)
+    window.ponged(replica, { sentAtMs: 0, nowMs: 2_000, isNeeded: true, responseMs: 10 })
+  expect(window.limit).toBe(limit)
+})
