@@ -36,6 +36,13 @@ async function during(forMs: number, set: (isOn: boolean) => unknown): Promise<v
   set(false)
 }
 
+/** A flush that begins during the stall ends with it, since the judges count the disk as healthy from then on. */
+function stallDisk({ pods }: Site, { machine: { disk } }: Pod, forMs: number): Promise<void> {
+  const endsAtMs = pods.nowMs + forMs
+  disk.nextFlushMs = () => Math.min(disk.flushMs, Math.max(1, endsAtMs - pods.nowMs))
+  return during(forMs, (isOn) => (disk.flushMs = isOn ? forMs : 1))
+}
+
 function onLinks(site: Site, forMs: number, fault: LinkFault): Promise<void> {
   return during(forMs, (isOn) => {
     site.linkFaults[isOn ? 'add' : 'delete'](fault)
@@ -181,7 +188,7 @@ export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
     case 'full disk':
       return during(forMs, (isOn) => (machine.disk.isFull = isOn))
     case 'stalled disk':
-      return during(forMs, (isOn) => (machine.disk.flushMs = isOn ? forMs : 1))
+      return stallDisk(site, pod, forMs)
     case 'snapshot':
       return restoreLater(site, [pod], event)
     case 'all snapshots':
