@@ -92,7 +92,8 @@ export class Ledger {
   /** Call it as a write begins, and its result once the write is acknowledged. */
   begin(write: Operation): () => void {
     const earlier = [...this.fates.keys()].filter(({ key, value }) => key === write.key && value !== null)
-    const before = earlier.length === 0 ? [] : this.places()
+    // A write does not reach data that is set aside, so it replaces nothing there.
+    const before = earlier.length === 0 ? [] : this.places().filter(({ isSetAside }) => !isSetAside)
     const held = earlier.map((other) => [other, disksWith(before, other)] as const)
     const fate: Fate = {
       keepers: new Set(),
