@@ -47,7 +47,7 @@ export type OverwriteStep =
 
 export interface OverwritePlan {
   /** The guarantees of the write quorum. */
-  readonly write: Pick<Choice, 'strict' | 'containsReadQuorum'>
+  readonly write: Pick<Choice, 'strict' | 'containsReadQuorum'> & { readonly sloppy?: boolean }
   /** The level that the call or its handle names. */
   readonly level?: Level | undefined
   /** The option of the handle. It has no effect on a write quorum that contains a read quorum. */
@@ -84,6 +84,12 @@ export class Overwrite {
   get reading(): Pick<GetCall, 'level' | 'mayBePartial'> {
     if (this.#readFirst === true || this.#write.containsReadQuorum) return { level: undefined, mayBePartial: false }
     return { level: this.#isStrict ? undefined : readLevelOf(this.#level), mayBePartial: true }
+  }
+
+  /** @internal A replica has refused the put for a version that it holds. A write without a read quorum asks all that it reaches. */
+  get readingAfterRefusal(): Pick<GetCall, 'level' | 'mayBePartial' | 'viaCoordinatingReplica'> {
+    const asksAll = this.#readFirst !== true && (!this.#isStrict || this.#write.sloppy === true)
+    return { ...(asksAll ? { level: 'all', mayBePartial: true } : this.reading), viaCoordinatingReplica: true }
   }
 
   begin(): OverwriteStep {

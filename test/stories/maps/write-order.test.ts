@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { inCrowd } from '../../../bench/harness/crowd.ts'
 import type { MapOptions, ReplicatedMap, Store } from '../../../src/index.ts'
+import { inRack, KEYS } from '../../support/rack.ts'
 
 type Numbers = ReplicatedMap<number>
 /** A write of `k`, and the value that it leaves after another. */
@@ -228,4 +229,40 @@ test('changes of one key that commute: take one round trip together', () =>
     const beganAtMs = performance.now()
     await Promise.all([1, 2, 3, 4, 5].flatMap(changes))
     expect(performance.now() - beganAtMs).toBeLessThan(200)
+  }))
+
+test('a set is late on its way to a replica, and the next one goes through another: the next one stays', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abcde')
+    const map = rack.node('a').map<number>('m')
+    const setAll = (value: number): Promise<unknown> => Promise.all(KEYS.map((key) => map.set(key, value)))
+    const getAll = (): Promise<unknown> =>
+      Promise.all(KEYS.map((key) => rack.node('c').map('m').get(key, { level: 'all' })))
+    await setAll(0)
+    rack.delay('a', 'b', 1_500)
+    const late = setAll(1)
+    await sleep(10)
+    await setAll(2)
+    // Read repair brings the later write to the replica for which the earlier one is bound.
+    await getAll()
+    await late
+    expect(await getAll()).toEqual(KEYS.map(() => 2))
+  }))
+
+test('a process restarts with its clock set back: its sloppy sets in a partition replace those of its last run', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abcde')
+    const setAll = (value: number): Promise<unknown> =>
+      Promise.all(KEYS.map((key) => rack.node('a').map('m', { sloppy: true }).set(key, value)))
+    await setAll(1)
+    await rack.stop('a')
+    rack.machine('a').clock.setOffset(-60_000)
+    await rack.named('a', 'abcde')
+    rack.cutOff('de')
+    await sleep(5_000)
+    await setAll(2)
+    rack.heal()
+    await sleep(5_000)
+    const values = KEYS.map((key) => rack.node('c').map('m').get(key, { level: 'all' }))
+    expect(await Promise.all(values)).toEqual(KEYS.map(() => 2))
   }))
