@@ -86,7 +86,12 @@ export class WriteOrder implements HeldWrites {
     }
   }
 
-  wait<Out>(key: string, kind: WriteKind, { signal, leftMs }: Allowance, write: () => Promise<Out>): Promise<Out> {
+  wait<Out>(
+    key: string,
+    kind: WriteKind,
+    { signal, leftMs }: Pick<Allowance, 'signal' | 'leftMs'>,
+    write: () => Promise<Out>,
+  ): Promise<Out> {
     if (signal?.aborted === true) return write()
     const waiters = this.#waiting.get(key) ?? new Set()
     this.#waiting.set(key, waiters)

@@ -16,6 +16,7 @@ import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from '../calls/call-options.ts'
 import { abortedWrite, tooManyWrites } from '../calls/call-queues.ts'
 import type { WriteKind, WriteOrder } from '../calls/write-order.ts'
+import type { OverlappingPuts } from './overlapping-puts.ts'
 import type { Session } from '../keyspaces/session.ts'
 import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from '../../runtime/system/timers.ts'
 
@@ -35,6 +36,10 @@ export interface WritePlan extends WriteKind {
   /** The write of its key that has started next, and one far down that chain. The chain grows while any of them is under way. */
   next: WritePlan | undefined
   lastKnown: WritePlan | undefined
+  /** It shares them with the writes of its key and group that are under way when it starts. */
+  puts: OverlappingPuts
+  /** Whether there was such a write. */
+  overlaps: boolean
 }
 
 /** Starts a write without its signal. It has the time that is left to the write that has waited longest. */
@@ -106,6 +111,10 @@ export class FoldedWrites implements HeldWrites {
     plan.earlierInSlot = this.#underWay[plan.slot]
     this.#underWay[plan.slot] = plan
     if (latest === undefined) return false
+    let peer: WritePlan | undefined = latest
+    while (peer !== undefined && (peer.key !== plan.key || peer.group !== plan.group)) peer = peer.earlierInSlot
+    plan.puts = (peer ?? plan).puts
+    plan.overlaps = peer !== undefined
     let last = latest.lastKnown ?? latest
     while (last.next !== undefined) last = last.next
     last.next = latest.lastKnown = plan

@@ -2,6 +2,7 @@
  * The state of a map between calls: the contexts of its writes, and the calls that wait for each key.
  */
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import type { WriteOrder } from '../calls/write-order.ts'
 import type { FoldedWrites } from './folded-writes.ts'
 import type { WriteContexts } from './write-contexts.ts'
 
@@ -10,8 +11,9 @@ type Stored = { readonly records: number }
 
 export class MapMemory {
   readonly #contexts: WriteContexts
-  /** The first handle makes it. */
+  /** The first handle makes both. */
   writes: FoldedWrites | undefined
+  putOrder: WriteOrder | undefined
   /** The number of sets and deletes in the queue of each key. */
   readonly #queuedWrites = new Map<string, number>()
 

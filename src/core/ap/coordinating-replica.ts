@@ -27,6 +27,12 @@ import type { Quorum } from '../model/quorum/quorum.ts'
 import type { View } from '../peers/peers.ts'
 import type { Choice } from '../requests/keyspace.ts'
 
+/** @internal Puts that share this object ask one replica for their dots while it is able, so that they arrive in order. */
+export interface Affinity {
+  /** The index of the member that the coordinator has chosen last, or -1. */
+  replica: number
+}
+
 /** What narrows the choice of a coordinating replica. */
 interface Wanted {
   /** Positions that have refused the write. */
@@ -35,6 +41,8 @@ interface Wanted {
   readonly quorum?: Quorum
   /** The zone that orders the update. */
   readonly zone?: string | undefined
+  /** The member that earlier puts have asked. It comes first. */
+  readonly earlier?: number | undefined
 }
 
 const ANY_REPLICA: Wanted = {}
@@ -46,9 +54,11 @@ const ANY_REPLICA: Wanted = {}
 export function chooseCoordinating(
   list: PreferenceList,
   view: View,
-  { refused, quorum }: Wanted = ANY_REPLICA,
+  { refused, quorum, earlier = -1 }: Wanted = ANY_REPLICA,
 ): number {
   const able = ableOf(list, view, refused)
+  const same = earlier < 0 ? -1 : list.replicas.indexOf(earlier)
+  if (same >= 0 && able & (1 << same)) return same
   if (view.local >= 0 && able & (1 << view.local)) return view.local
   return firstOf(preferring(preferring(able, quorum?.members ?? able), ~view.slow))
 }

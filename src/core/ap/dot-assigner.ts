@@ -45,7 +45,6 @@ import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'
 import { highestRank, placed, rankOf, rankOfAbsent, withRank } from '../model/records/rank.ts'
 import { actorOfRun } from '../model/records/actor.ts'
-import { parseAuthor } from '../model/records/author.ts'
 import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
 import { UNFLUSHED } from '../requests/operation-name.ts'
 import type { DotReservation } from './dot-reservation.ts'
@@ -77,8 +76,6 @@ export interface AssignState {
   readonly collectedUpTo?: number
   /** Whether the request is from a batch of this process, which can use a dot before it is on disk. */
   readonly isLocalBatch?: boolean
-  /** Whether the request has come over a link, on which it may have been delayed. */
-  readonly isRemote?: boolean
   /** True if the request accepts unconfirmed data. All its earlier copies went over the same link. */
   readonly isWaived?: boolean
 }
@@ -253,9 +250,7 @@ export class DotAssigner {
     if (!isPlausible(current, request.context, this.floorIn(request.keyspace, state))) {
       return { code: 'bad-context', detail: 'the context names writes that this key never had' }
     }
-    if (request.replaces === 'merges') return undefined
-    if (request.replaces === 'held')
-      return state.isRemote === true && isOvertaken(request, current) ? OVERTAKEN : undefined
+    if (request.replaces === 'held' || request.replaces === 'merges') return undefined
     if (isConditional(request.replaces)) {
       const isCurrent = !hasUnseen(current, request.context)
       // The first request may still be under way on an earlier link, and nothing else would refuse it.
@@ -270,11 +265,6 @@ export class DotAssigner {
 }
 
 const NOT_CURRENT: Refusal = { code: 'not-current', detail: '' }
-/** This code makes a map end the write with the one that has overtaken it, or else read the key and write again. */
-const OVERTAKEN: Refusal = {
-  code: 'too-many-siblings',
-  detail: 'a later write of this process came first; read the key',
-}
 const TOO_LARGE: Refusal = {
   code: 'too-large',
   detail: 'the value would exceed valueBytesMax, or the range of exact numbers',
@@ -290,8 +280,12 @@ function rankedAuthor(
   { collectedUpTo = 0 }: AssignState,
 ): string | undefined {
   const { replaces, by } = request
-  if (siblings.length > 0)
-    return replaces === 'held' ? placed(request, { kind: 'above', rank: highestRank(siblings) }) : by
+  if (siblings.length > 0) {
+    if (replaces !== 'held') return by
+    // The writer may have read a version that ranks above those here.
+    const rank = highestRank(siblings)
+    return rankOf(request).at > Math.max(request.at, rank.at) ? by : placed(request, { kind: 'above', rank })
+  }
   if (collectedUpTo === 0 || replaces === undefined) return by
   const absent = rankOfAbsent(collectedUpTo)
   const { at, step } = rankOf(request)
@@ -311,17 +305,6 @@ function whyNotYet({ replaces }: Assign, { isServing, mayLackDots = false }: Ass
 /** Whether the write may also replace versions that are not in its context. */
 function replacesUnseen({ replaces, context }: Assign, current: DottedRecord): boolean {
   return replaces === 'merges' || (replaces === 'held' && hasUnseen(current, context))
-}
-
-/**
- * Whether the write would replace a later one of its own process, which has come by way of another replica. After the writer's clock
- * was set back an earlier write looks the same, which costs a read.
- */
-function isOvertaken({ at, by, context }: Assign, { siblings }: DottedRecord): boolean {
-  return siblings.some((other) => {
-    if (other.at <= at || by === undefined || other.by === undefined || hasDot(context, other)) return false
-    return parseAuthor(other.by).coordinator === parseAuthor(by).coordinator
-  })
 }
 
 function hasUnseen({ siblings }: DottedRecord, context: CausalContext): boolean {

@@ -47,7 +47,7 @@ export type OverwriteStep =
 
 export interface OverwritePlan {
   /** The guarantees of the write quorum. */
-  readonly write: Pick<Choice, 'strict' | 'containsReadQuorum'> & { readonly sloppy?: boolean }
+  readonly write: Pick<Choice, 'strict' | 'containsReadQuorum'>
   /** The level that the call or its handle names. */
   readonly level?: Level | undefined
   /** The option of the handle. It has no effect on a write quorum that contains a read quorum. */
@@ -86,24 +86,21 @@ export class Overwrite {
     return { level: this.#isStrict ? undefined : readLevelOf(this.#level), mayBePartial: true }
   }
 
-  /** @internal A replica has refused the put for a version that it holds. A write without a read quorum asks all that it reaches. */
-  get readingAfterRefusal(): Pick<GetCall, 'level' | 'mayBePartial' | 'viaCoordinatingReplica'> {
-    const asksAll = this.#readFirst !== true && (!this.#isStrict || this.#write.sloppy === true)
-    return { ...(asksAll ? { level: 'all', mayBePartial: true } : this.reading), viaCoordinatingReplica: true }
-  }
-
   begin(): OverwriteStep {
     const write = this.#write
     return (this.#readFirst ?? (write.strict && !write.containsReadQuorum)) ? { kind: 'get' } : this.#put('held')
   }
 
-  /** Takes the result of the preceding read. */
-  got({ record, isPartial = false }: Pick<GetResult, 'record' | 'isPartial'>): OverwriteStep {
+  /** Takes the result of the preceding read. If the write `overlaps` an earlier one of its process, the read may have missed that. */
+  got(
+    { record, isPartial = false }: Pick<GetResult, 'record' | 'isPartial'>,
+    { overlaps }: { readonly overlaps: boolean } = { overlaps: false },
+  ): OverwriteStep {
     this.#seen = joinContexts(this.#seen, contextOf(record))
     this.#isInformed = !isPartial
     this.#isStrict &&= !isPartial
     this.#placement = { kind: 'above', rank: highestRank(versionsOf(record)) }
-    return this.#put(isPartial ? 'held' : 'seen')
+    return this.#put(isPartial || overlaps ? 'held' : 'seen')
   }
 
   put(result: PutResult): OverwriteStep {

@@ -99,6 +99,11 @@ export class Batcher {
     const lane = this.#laneOf(call, list, now)
     if (lane === undefined || (held !== undefined && held.list.replicas !== lane.route.list.replicas)) return 0
     const { route } = lane
+    if (call.kind === 'put' && call.affinity !== undefined && route.first >= 0) {
+      const { affinity } = call
+      if (affinity.replica < 0) affinity.replica = route.replicas[0] as number
+      else if (affinity.replica !== route.replicas[0]) return 0
+    }
     if (call.kind === 'put' && (call.value?.length ?? 0) >= BATCH_BYTES) {
       // The dot requests of batches keep their order on a link, so all later ones would wait for this value.
       if (route.first >= 0 && route.first !== route.view.local) return 0

@@ -121,7 +121,6 @@ export class ApRequests {
       isOrderedElsewhere: this.#isOrderedElsewhere(request, definition, now),
       collectedUpTo: history.newestIn(keyspace),
       isLocalBatch,
-      isRemote: from !== index,
     }
     const reason = this.#parts.dotAssigner.assign(request, state, from, now, step)
     if (reason !== undefined) refuse(request, reason, from, step)

@@ -1,4 +1,5 @@
 /** The calls that a coordinator accepts. */
+import type { Affinity } from '../ap/coordinating-replica.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
 import type { RegisterChange } from '../model/paxos/change.ts'
 import type { ComputedValues } from '../model/paxos/computed-values.ts'
@@ -72,6 +73,8 @@ export interface PutCall extends KeyCall {
   readonly wasSent?: boolean
   /** Whether it is part of a bulk write. Such writes share their coordinating replica where they can. */
   readonly isBulk?: boolean
+  /** @internal What it shares with the puts of its key that are in flight. */
+  readonly affinity?: Affinity | undefined
   /** For samples: when the application made the call of which this is a step, on the monotonic clock. Now by default. */
   readonly calledAtMs?: number
   /** For samples: whether an earlier step of that call has sent the value already (ap/overwrite.ts). */

@@ -231,23 +231,60 @@ test('changes of one key that commute: take one round trip together', () =>
     expect(performance.now() - beganAtMs).toBeLessThan(200)
   }))
 
-test('a set is late on its way to a replica, and the next one goes through another: the next one stays', () =>
+describe.for([{}, { sloppy: true }, { r: 3, w: 1 }])(
+  'a set in a map with %j is late on its way to a replica',
+  (options) => {
+    const LATER: Readonly<Record<string, (map: Numbers, key: string) => Promise<unknown>>> = {
+      'a set': (map, key) => map.set(key, 2),
+      'a set that a read follows': (map, key) => Promise.all([map.set(key, 2), map.get(key)]),
+      'a set with another timeout': (map, key) => map.set(key, 2, { timeoutMs: 9_000 }),
+      'a setMany': (map, key) => map.setMany([[key, 2]], { timeoutMs: 9_000 }),
+    }
+
+    test.for(Object.entries(LATER))('it undoes neither %s nor an update on top of that', ([, later]) =>
+      inRack({}, async (rack) => {
+        await rack.named('abcde')
+        const [own, other] = [rack.node('a').map<number>('m', options), rack.node('c').map<number>('m', options)]
+        // Writes that follow this one cannot rank by their timestamps.
+        rack.machine('d').clock.setOffset(30_000)
+        await Promise.all(KEYS.map((key) => rack.node('d').map('m', options).set(key, 0)))
+        await Promise.all([own.get('open'), sleep(100)])
+        rack.delay('a', 'b', 900)
+        const history = async (key: string, at: number): Promise<unknown> => {
+          const late = own.set(key, 1)
+          await sleep(at % 2 === 0 ? 1 : 300)
+          await later(own, key)
+          const updated = await other.update(key, (n = 0) => n + 10)
+          await late
+          await sleep(3_000)
+          return [updated, await other.get(key, { level: 'all' })]
+        }
+        expect(await Promise.all(KEYS.map(history))).toEqual(KEYS.map(() => [12, 12]))
+      }),
+    )
+  },
+)
+
+test.for(['slow', 'silent'])('overlapping sets, and their replica becomes %s: they go on through another', (fault) =>
   inRack({}, async (rack) => {
     await rack.named('abcde')
     const map = rack.node('a').map<number>('m')
-    const setAll = (value: number): Promise<unknown> => Promise.all(KEYS.map((key) => map.set(key, value)))
-    const getAll = (): Promise<unknown> =>
-      Promise.all(KEYS.map((key) => rack.node('c').map('m').get(key, { level: 'all' })))
-    await setAll(0)
-    rack.delay('a', 'b', 1_500)
-    const late = setAll(1)
-    await sleep(10)
-    await setAll(2)
-    // Read repair brings the later write to the replica for which the earlier one is bound.
-    await getAll()
-    await late
-    expect(await getAll()).toEqual(KEYS.map(() => 2))
-  }))
+    await map.set('open', 0)
+    if (fault === 'slow') rack.delay('a', 'b', 900)
+    else rack.cutOff('b')
+    const rounds: Promise<number>[] = []
+    for (let round = 0; round < 20; round++) {
+      const sets = Promise.all(KEYS.map((key) => map.set(key, round, { timeoutMs: 5_000 + round })))
+      rounds.push(sets.then((receipts) => Math.max(...receipts.map(({ ms }) => ms))).catch(() => Infinity))
+      await sleep(200)
+    }
+    const tookMs = await Promise.all(rounds)
+    expect(tookMs[0]).toBeGreaterThan(900)
+    expect(Math.max(...tookMs.slice(1))).toBeLessThan(2_600)
+    expect(tookMs.at(-1)).toBeLessThan(100)
+    expect(await Promise.all(KEYS.map((key) => map.get(key)))).toEqual(KEYS.map(() => 19))
+  }),
+)
 
 test('a process restarts with its clock set back: its sloppy sets in a partition replace those of its last run', () =>
   inRack({}, async (rack) => {
