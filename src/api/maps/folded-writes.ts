@@ -36,7 +36,7 @@ export interface WritePlan extends WriteKind {
   /** The write of its key that has started next, and one far down that chain. The chain grows while any of them is under way. */
   next: WritePlan | undefined
   lastKnown: WritePlan | undefined
-  /** It shares them with the writes of its key and group that are under way when it starts. */
+  /** It shares them with the writes of its key that are under way when it starts. */
   puts: OverlappingPuts
   /** Whether there was such a write. */
   overlaps: boolean
@@ -111,10 +111,8 @@ export class FoldedWrites implements HeldWrites {
     plan.earlierInSlot = this.#underWay[plan.slot]
     this.#underWay[plan.slot] = plan
     if (latest === undefined) return false
-    let peer: WritePlan | undefined = latest
-    while (peer !== undefined && (peer.key !== plan.key || peer.group !== plan.group)) peer = peer.earlierInSlot
-    plan.puts = (peer ?? plan).puts
-    plan.overlaps = peer !== undefined
+    plan.puts = latest.puts
+    plan.overlaps = true
     let last = latest.lastKnown ?? latest
     while (last.next !== undefined) last = last.next
     last.next = latest.lastKnown = plan

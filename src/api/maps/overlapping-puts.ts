@@ -3,21 +3,23 @@
  *
  * A map's put replaces all that this replica holds when it arrives. So a late one would undo a later put that went through another
  * replica, and whatever was written on top of that. Overlapping puts therefore go to one replica, whose link keeps their order. When
- * the coordinator comes to prefer another one, further puts wait for those in flight, within the limits of `WriteOrder`.
+ * the coordinator comes to prefer another one, further puts wait for those in flight. Only a put that has waited for half of its time gives
+ * the replica up.
  */
-import type { Affinity } from '../../core/ap/coordinating-replica.ts'
-import { queueMicrotask } from '../../runtime/system/timers.ts'
+import type { Affinity } from '../../core/requests/coordinator-calls.ts'
+import { performance, queueMicrotask } from '../../runtime/system/timers.ts'
 import type { Allowance } from '../calls/call-options.ts'
-import type { WriteKind, WriteOrder } from '../calls/write-order.ts'
+import { WAIT_SHARE, type WriteKind, type WriteOrder } from '../calls/write-order.ts'
 
 const IN_FLIGHT: WriteKind = { group: 'in flight' }
 const FOLLOWING: WriteKind = { group: 'following' }
+/** Timers count in whole milliseconds, and can fire that much early. */
+const TIMER_MS = 2
 
 /** Where a put waits if it has to. */
 interface Waiting {
   readonly order: WriteOrder
-  /** The name of these puts in `order`. */
-  readonly name: string
+  readonly key: string
   readonly allowance: Pick<Allowance, 'signal' | 'leftMs'>
   /** Whether the coordinator would choose this replica for a new write. */
   readonly isPreferred: (replica: number) => boolean
@@ -28,6 +30,8 @@ export class OverlappingPuts implements Affinity {
   #inFlight = 0
   /** It is set while further puts have to wait, and lets them start. */
   #release: (() => void) | undefined = undefined
+  /** When the first of the waiting puts has waited too long. */
+  #dueAtMs: number | undefined = undefined
 
   began(): void {
     this.#inFlight++
@@ -41,17 +45,17 @@ export class OverlappingPuts implements Affinity {
   }
 
   /** Starts a put that may follow others, now or after them. */
-  follow<Out>({ order, name, allowance, isPreferred }: Waiting, put: () => Promise<Out>): Promise<Out> {
-    if (this.#release === undefined && this.replica >= 0 && !isPreferred(this.replica)) this.#close(order, name)
-    if (allowance.signal?.aborted === true || !order.holds(name, FOLLOWING)) return this.#send(put)
-    return order.wait(name, FOLLOWING, allowance, () => {
-      // The first put that starts early gives the replica up. The others follow it, and no later one waits for the late puts.
-      const release = this.#release
-      if (release !== undefined) this.replica = -1
+  follow<Out>({ order, key, allowance, isPreferred }: Waiting, put: () => Promise<Out>): Promise<Out> {
+    if (this.#release === undefined && this.replica >= 0 && !isPreferred(this.replica)) this.#close(order, key)
+    if (allowance.signal?.aborted === true || !order.holds(key, FOLLOWING)) return this.#send(put)
+    const dueAtMs = performance.now() + WAIT_SHARE * allowance.leftMs - TIMER_MS
+    this.#dueAtMs = Math.min(this.#dueAtMs ?? dueAtMs, dueAtMs)
+    return order.wait(key, FOLLOWING, allowance, () => {
+      if (performance.now() >= (this.#dueAtMs ?? Infinity)) this.replica = -1
       try {
         return this.#send(put)
       } finally {
-        release?.()
+        this.#release?.()
       }
     })
   }
@@ -62,12 +66,12 @@ export class OverlappingPuts implements Affinity {
     return sent.finally(() => this.ended())
   }
 
-  #close(order: WriteOrder, name: string): void {
-    order.began(name, IN_FLIGHT)
+  #close(order: WriteOrder, key: string): void {
+    order.began(key, IN_FLIGHT)
     const release = (): void => {
       if (this.#release !== release) return
-      this.#release = undefined
-      order.ended(name)
+      this.#release = this.#dueAtMs = undefined
+      order.ended(key)
     }
     this.#release = release
   }

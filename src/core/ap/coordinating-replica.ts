@@ -27,12 +27,6 @@ import type { Quorum } from '../model/quorum/quorum.ts'
 import type { View } from '../peers/peers.ts'
 import type { Choice } from '../requests/keyspace.ts'
 
-/** @internal Puts that share this object ask one replica for their dots while it is able, so that they arrive in order. */
-export interface Affinity {
-  /** The index of the member that the coordinator has chosen last, or -1. */
-  replica: number
-}
-
 /** What narrows the choice of a coordinating replica. */
 interface Wanted {
   /** Positions that have refused the write. */
@@ -58,9 +52,18 @@ export function chooseCoordinating(
 ): number {
   const able = ableOf(list, view, refused)
   const same = earlier < 0 ? -1 : list.replicas.indexOf(earlier)
-  if (same >= 0 && able & (1 << same)) return same
-  if (view.local >= 0 && able & (1 << view.local)) return view.local
-  return firstOf(preferring(preferring(able, quorum?.members ?? able), ~view.slow))
+  return same >= 0 && able & (1 << same) ? same : firstOf(bestOf(able, view, quorum))
+}
+
+/** @internal Whether no other member is a better coordinating replica for a new write. */
+export function isAmongBest(member: number, list: PreferenceList, view: View, { quorum }: Wanted): boolean {
+  const best = bestOf(ableOf(list, view), view, quorum)
+  return best === 0 || list.replicas.some((replica, position) => replica === member && (best & (1 << position)) !== 0)
+}
+
+function bestOf(able: number, view: View, quorum: Quorum | undefined): number {
+  if (view.local >= 0 && able & (1 << view.local)) return 1 << view.local
+  return preferring(preferring(able, quorum?.members ?? able), ~view.slow)
 }
 
 /** Whether an update is ordered in its caller's zone. One whose strict read asks other zones keeps the common orderer. */

@@ -1,5 +1,4 @@
 /** The calls that a coordinator accepts. */
-import type { Affinity } from '../ap/coordinating-replica.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
 import type { RegisterChange } from '../model/paxos/change.ts'
 import type { ComputedValues } from '../model/paxos/computed-values.ts'
@@ -44,6 +43,12 @@ export interface GetCall extends KeyCall {
   readonly mayBePartial?: boolean | undefined
   /** For the read behind a bound: its repair blocks only while a write quorum can be reached. */
   readonly mayStayUnsettled?: boolean | undefined
+}
+
+/** @internal Puts that share this object ask one replica for their dots while it is able, so that they arrive in order. */
+export interface Affinity {
+  /** The index of the member that the coordinator has chosen last, or -1. */
+  replica: number
 }
 
 /** Also a delete, with `null` for the value. */

@@ -234,10 +234,13 @@ test('changes of one key that commute: take one round trip together', () =>
 describe.for([{}, { sloppy: true }, { r: 3, w: 1 }])(
   'a set in a map with %j is late on its way to a replica',
   (options) => {
-    const LATER: Readonly<Record<string, (map: Numbers, key: string) => Promise<unknown>>> = {
+    const LATER: Readonly<Record<string, (map: Numbers, key: string, store: Store) => Promise<unknown>>> = {
       'a set': (map, key) => map.set(key, 2),
       'a set that a read follows': (map, key) => Promise.all([map.set(key, 2), map.get(key)]),
       'a set with another timeout': (map, key) => map.set(key, 2, { timeoutMs: 9_000 }),
+      'a set at another level': (map, key) =>
+        Promise.all([map.set(key, 3), map.set(key, 2, { level: 'one' })]).then(() => sleep(100)),
+      'a set that a lock follows': (map, key, store) => Promise.all([map.set(key, 2), store.withLock(key, () => {})]),
       'a setMany': (map, key) => map.setMany([[key, 2]], { timeoutMs: 9_000 }),
     }
 
@@ -253,7 +256,7 @@ describe.for([{}, { sloppy: true }, { r: 3, w: 1 }])(
         const history = async (key: string, at: number): Promise<unknown> => {
           const late = own.set(key, 1)
           await sleep(at % 2 === 0 ? 1 : 300)
-          await later(own, key)
+          await later(own, key, rack.node('a'))
           const updated = await other.update(key, (n = 0) => n + 10)
           await late
           await sleep(3_000)

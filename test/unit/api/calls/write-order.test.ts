@@ -1,6 +1,5 @@
 /** Writes of one key that change its elements. */
 import { expect, test } from 'vitest'
-import type { Allowance } from '../../../../src/api/calls/call-options.ts'
 import { WriteOrder, type WriteKind } from '../../../../src/api/calls/write-order.ts'
 import type { CallGate } from '../../../../src/runtime/calls/call-gate.ts'
 
@@ -28,7 +27,7 @@ test('a waiting removal that is aborted: holds no change of another element', as
   const stop = new AbortController()
   const begun: string[] = []
   const wait = (part: string, signal?: AbortSignal) =>
-    order.wait('k', change('remove', part), { signal, leftMs: 5_000 } as Allowance, async () => begun.push(part))
+    order.wait('k', change('remove', part), { signal, leftMs: 5_000 }, async () => begun.push(part))
   const [aborted, other] = [wait('x', stop.signal), wait('y')]
   stop.abort()
   await expect(aborted).rejects.toMatchObject({ code: 'QUORATE_ABORTED' })
