@@ -135,7 +135,8 @@ export class Campaigns {
     const proposer = this.#config.random.identity()
     const drift = this.#config.options.clockDriftMax
     const random = this.#config.random.fork()
-    const settings = { proposer, holder, ...votersIn(list, quorums), leaseMs, drift, fences, above, isTrying, random }
+    const times = { leaseMs, drift, roundTripMs: this.#majorityMs }
+    const settings = { proposer, holder, ...votersIn(list, quorums), ...times, fences, above, isTrying, random }
     const candidate = this.#config.candidate?.(settings) ?? new Candidate(settings)
     const named = { group, tag, list, proposer, holder, leaseMs, quorums }
     const seat: Seat = { candidate, ...named, asked: [], reportedLeader: undefined, refusal: undefined, isLow: false }
@@ -216,10 +217,17 @@ export class Campaigns {
 
   /** The lease of a campaign that names none, before `leaseMsMax` limits it. */
   get defaultLeaseMs(): number {
-    const { membership, options, leastMsTo = () => 0 } = this.#config
+    return Math.max(
+      LEASE_HEARTBEATS * this.#config.options.heartbeatMs,
+      Math.ceil(LEASE_ROUND_TRIPS * this.#majorityMs),
+    )
+  }
+
+  /** The round trip to the nearest majority of the voters. */
+  get #majorityMs(): number {
+    const { membership, leastMsTo = () => 0 } = this.#config
     const distances = membership.layout.now.voters.map(leastMsTo).toSorted((one, other) => one - other)
-    const majorityMs = distances[distances.length >> 1] ?? 0
-    return Math.max(LEASE_HEARTBEATS * options.heartbeatMs, Math.ceil(LEASE_ROUND_TRIPS * majorityMs))
+    return distances[distances.length >> 1] ?? 0
   }
 
   /** A broken connection to a replica was replaced. The last renewals may have been lost with it, so the next tick makes new ones. */

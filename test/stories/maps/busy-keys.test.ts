@@ -40,6 +40,13 @@ function withMap(
   })
 }
 
+test('a free lock at round trips of 300 ms: takes three of them, since no request times out', () =>
+  inCrowd({ latency: FAR }, async ({ stores }) => {
+    await sleep(10_000)
+    const beganAtMs = performance.now()
+    expect(await stores[0]?.withLock('stock', () => performance.now() - beganAtMs)).toBeLessThan(1_000)
+  }))
+
 describe('a crowded lock', () => {
   test.for<[string, CrowdShape, number, number]>([
     ['three nodes', { latency: RACK }, 20, 1_000],

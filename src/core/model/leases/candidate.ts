@@ -51,6 +51,8 @@ export interface CandidateConfig extends CandidateIdentity {
   readonly above?: number | undefined
   /** Whether it asks again soon, without waiting for the leases that voters report. False by default. */
   readonly isTrying?: boolean | undefined
+  /** @internal How long a quorum of answers is expected to take, until the candidate has measured it. 0 by default. */
+  readonly roundTripMs?: number
   readonly random: Random
 }
 
@@ -131,7 +133,7 @@ export class Candidate {
   /** When it last asked for pre-votes, the positions that have answered, and how long a quorum of answers last took. */
   #askedAtMs = 0
   #heard = 0
-  #roundTripMs = 0
+  #roundTripMs: number
   /** Whether the previous leader is fenced, or there is none; whether the caller was asked to fence it. */
   #acts = false
   #isFencing = false
@@ -158,6 +160,7 @@ export class Candidate {
   constructor(config: CandidateConfig) {
     this.#config = config
     this.#highestTerm = config.above ?? 0
+    this.#roundTripMs = config.roundTripMs ?? 0
     this.#freeAtMs = Array.from({ length: config.voters }, () => -Infinity)
     this.#grantedAtMs = [...this.#freeAtMs]
     this.#actsAtMs = [...this.#freeAtMs]
