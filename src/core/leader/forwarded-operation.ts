@@ -430,9 +430,10 @@ export class ForwardedOperation extends RegisterWrite {
     } catch (error) {
       if (isNew && this.#leaders.changes.waits(this)) return this.#awaitEarlier()
       this.#thrown = { kind: 'threw', error }
-      // A caller that has named the operation may use it again, so that one is not cancelled.
-      if (!this.#mayCreate || this.#unanswered === 0 || this.#wasRetry)
+      if (!this.#mayCreate || this.#unanswered === 0)
         return this.conclude(this.#thrown, new LeaderRound(this, by, this.#leaderPosition), turn)
+      // A caller that has named the operation may use it again, so that one is not cancelled.
+      if (this.#wasRetry) return this.fail(MAY_CREATE, turn)
       this.#attempt.change = { kind: 'cancel' }
       turn.queue()
     }
@@ -453,6 +454,10 @@ function computeFrom(
 }
 
 export const UNAVAILABLE: Failure = { code: 'QUORATE_UNAVAILABLE', why: 'the leader reaches too few replicas' }
+const MAY_CREATE: Failure = {
+  code: 'QUORATE_UNAVAILABLE',
+  why: 'the function has thrown, but its earlier result for the absent key has no answer, and may still be written; call settle()',
+}
 const OVERLOADED: Failure = { code: 'QUORATE_OVERLOADED', why: 'the leader has too many calls in flight' }
 
 const LEADER_ONLY = { level: 'linearizable', strict: true, sloppy: false, settled: true, standIns: NOBODY } as const

@@ -34,6 +34,11 @@ function addOne({ value }: { readonly value: Uint8Array | null }): Uint8Array {
   return Uint8Array.of((value?.[0] ?? 0) + 1)
 }
 
+function claim({ value }: { readonly value: Uint8Array | null }): Uint8Array {
+  if (value !== null) throw new Error('taken')
+  return Uint8Array.of(1)
+}
+
 function updateOf(change = addOne, isRetry = false): Update {
   const host = new HostedCoordinator()
   const keyspace = host.keyspaceOf('orders', { mode: 'cp', leader: true })
@@ -126,10 +131,7 @@ test.for([
 ] as const)(
   'a function throws while its attempt on an absent key has no answer: that is settled, as %o',
   ([end, result]) => {
-    const { turn, submitted, answer } = updateOf(({ value }) => {
-      if (value !== null) throw new Error('taken')
-      return Uint8Array.of(1)
-    })
+    const { turn, submitted, answer } = updateOf(claim)
     submitted()
     answer(resultOf({ kind: 'read', now: { value: null, revision: 0 } }))
     submitted()
@@ -140,6 +142,16 @@ test.for([
     expect(turn.result).toMatchObject(result)
   },
 )
+
+test('the function of a named operation throws while its attempt on an absent key has no answer: the call is in doubt', () => {
+  const { turn, submitted, answer } = updateOf(claim, true)
+  submitted()
+  answer(resultOf({ kind: 'condition-failed', now: { value: null, revision: 0 } }))
+  submitted()
+  submitted()
+  answer(resultOf({ kind: 'condition-failed', now: now(5) }))
+  expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown' })
+})
 
 test('an attempt without an answer, and one that is turned down twice: the first can still take effect', () => {
   const { operation, turn, submitted, answer } = updateOf()
