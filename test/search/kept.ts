@@ -49,7 +49,8 @@ export function mayMissReplacement(map: MapPlan, read: Pick<Operation, 'kind' | 
   const { n = 3, r = map.read ?? 'quorum', w = map.write ?? 'quorum' } = map
   const isUsual = n >= 3 && countOf(read.level ?? map.level ?? r, n) >= countOf(w, n) && countOf(w, n) > 1
   const isNamed = map.write?.includes(' ') === true
-  return map.mode === 'ap' && strengthOf(map, read).reads && (!isUsual || isNamed)
+  const isInEachZone = w === 'each-quorum' && String(read.level ?? map.level ?? r).startsWith('local-')
+  return map.mode === 'ap' && (isInEachZone || strengthOf(map, read).reads) && (!isUsual || isNamed)
 }
 
 /** The writes of one key, and what they allow a read to return. */
