@@ -195,6 +195,11 @@ export class Keyspace {
     return this.#keptChoice('write', list, level)
   }
 
+  /** @internal The replicas that have to hold a result, so that no later strict read can miss it. */
+  settlingQuorum(list: PreferenceList): ListQuorum {
+    return beyondSynced(list, this.writeChoice(list, undefined)).quorum
+  }
+
   /** Each layout has lists of its own, so a choice is valid for as long as its list is. */
   #keptChoice(side: Side, list: PreferenceList, level: Level | undefined): Choice {
     const kept = side === 'read' ? this.#reads : this.#writes
@@ -391,7 +396,10 @@ export class Keyspace {
   }
 }
 
-/** A member that has begun its last sync owes nothing when it is replaced, so it must not have the only copy of a strict write. */
+/**
+ * A member that has begun its last sync owes nothing when it is replaced, since the others cannot tell a member that stays away from one
+ * that runs behind a partition. So its copy alone settles nothing, and a strict write waits for another.
+ */
 function beyondSynced({ replicas, synced = 0 }: PreferenceList, choice: Choice): Choice {
   if (synced === 0 || replicas.length === 1) return choice
   if (!replicas.some((_, at) => choice.quorum.met(synced & (1 << at)))) return choice

@@ -45,23 +45,58 @@ test.for([{}, { size: 3 }])('a member of a fleet with %j that rests and never re
   }),
 )
 
-test('a member rests, starts again in a minority, and is replaced: strict reads miss no write at w: 1', () =>
-  inRack({ size: 5 }, async (rack) => {
-    await settledFleet(rack, 'abcde')
-    await rack.node('c').map('events', { r: 3, w: 1 }).set('first', 1)
-    await rack.stop('c')
-    rack.cutOff('cd')
-    await rack.fleet('c')
-    await sleep(3_000)
-    const writes = await Promise.allSettled(KEYS.map((key) => rack.node('c').map('events').set(key, 1)))
-    const written = KEYS.filter((_, at) => writes[at]?.status === 'fulfilled')
-    rack.heal()
-    rack.cutOff('c')
-    await rack.fleet('f')
-    await sleep(30_000)
-    expect(written.length).toBeGreaterThan(0)
-    expect(await keysIn(rack.node('a'), 'events')).toEqual(written)
-  }))
+test.for([false, true])(
+  'a member rests, starts again in a minority, and is replaced, sloppy %s: strict reads miss no settled write at w: 1',
+  (sloppy) =>
+    inRack({ size: 5 }, async (rack) => {
+      await settledFleet(rack, 'abcde')
+      await rack.node('c').map('events', { r: 3, w: 1, sloppy }).set('first', 1)
+      await rack.stop('c')
+      rack.cutOff('cd')
+      await rack.fleet('c')
+      await sleep(3_000)
+      const writes = await Promise.allSettled(KEYS.map((key) => rack.node('c').map('events').set(key, 1)))
+      const written = KEYS.filter(
+        (_, at) => writes[at]?.status === 'fulfilled' && (!sloppy || writes[at].value.settled),
+      )
+      rack.heal()
+      rack.cutOff('c')
+      await rack.fleet('f')
+      await sleep(30_000)
+      expect(written.length).toBeGreaterThan(0)
+      expect(await keysIn(rack.node('a'), 'events')).toEqual(sloppy ? expect.arrayContaining(written) : written)
+    }),
+)
+
+test.for([
+  { r: 1, w: 1 },
+  { r: 1, w: 1, conflicts: 'lww' },
+  { r: 1, w: 1, sloppy: true },
+] as const)(
+  'a member rests, starts again alone, and is replaced, with %j: its writes are not settled, and arrive later',
+  (options) =>
+    inRack({ size: 3 }, async (rack) => {
+      await settledFleet(rack, 'abc')
+      expect((await rack.node('c').map('visits', options).set('first', 1)).settled).toBe(true)
+      await rack.stop('c')
+      rack.cutOff('c')
+      await rack.fleet('c')
+      const visits = rack.node('c').map('visits')
+      const receipts = [await visits.set('k', 1), (await visits.details('k', { level: 'one' })).receipt]
+      expect(receipts.map(({ strict, settled }) => strict || settled)).toEqual([false, false])
+      await rack.fleet('d')
+      await sleep(30_000)
+      expect(
+        rack
+          .node('a')
+          .members()
+          .map(({ state }) => state),
+      ).toEqual(['reachable', 'reachable', 'reachable'])
+      rack.heal()
+      await sleep(40_000)
+      expect(await rack.node('a').map('visits').get('k', { level: 'all' })).toBe(1)
+    }),
+)
 
 test('a fleet of five that is scaled down: has three copies of each key again after two minutes', () =>
   inRack({}, async (rack) => {
