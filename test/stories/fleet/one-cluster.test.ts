@@ -120,3 +120,16 @@ test('a founder that has lost its records, and restarts just before the others: 
     await rack.fleet('bc')
     expect(await first).toEqual(KEYS)
   }))
+
+test('a process without data is paused while it searches, and the fleet starts meanwhile: it joins', () =>
+  inRack({}, async (rack) => {
+    const opening = rack.fleet('d')
+    await sleep(1_000)
+    rack.machine('d').pause()
+    await rack.fleet('abc')
+    await rack.node('a').map('carts').set('k', 1)
+    rack.delay('abc', 'd', 200)
+    rack.machine('d').resume()
+    await opening
+    expect(await rack.node('d').map('carts').get('k')).toBe(1)
+  }))
