@@ -66,6 +66,8 @@ export class Overwrite {
   #placement: RequiredRank | undefined
   /** Whether a read quorum has reported what it holds, so that the next write misses nothing. */
   #isInformed = false
+  /** Whether the put replaces what is held only on account of an overlapping write. All that the replicas report is then concurrent. */
+  #ignoresReports = false
 
   constructor(plan: OverwritePlan) {
     this.#write = plan.write
@@ -99,13 +101,14 @@ export class Overwrite {
     this.#seen = joinContexts(this.#seen, contextOf(record))
     this.#isInformed = !isPartial
     this.#isStrict &&= !isPartial
+    this.#ignoresReports = overlaps && !isPartial
     this.#placement = { kind: 'above', rank: highestRank(versionsOf(record)) }
     return this.#put(isPartial || overlaps ? 'held' : 'seen')
   }
 
   put(result: PutResult): OverwriteStep {
     const { beside, receipt, isReported = true, rank, outrankedBy } = result
-    const isAlone = isReported && beside === undefined && receipt.superseded === undefined
+    const isAlone = (this.#ignoresReports || (isReported && beside === undefined)) && receipt.superseded === undefined
     const isLast = this.#hasWritten && (this.#isInformed || receipt.sloppy)
     if (isAlone || isLast || !this.#isStrict) return { kind: 'done', result }
     this.#hasWritten = true

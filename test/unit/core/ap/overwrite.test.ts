@@ -50,6 +50,12 @@ test('replacement: a write after a read replaces what was seen and read, and ran
   })
 })
 
+test('replacement: an overlapping write after a read needs no second copy for concurrent versions', () => {
+  const overwrite = new Overwrite({ ...PLAN, write: { strict: true, containsReadQuorum: false } })
+  expect(overwrite.got({ record: undefined }, { overlaps: true })).toMatchObject({ replaces: 'held' })
+  expect(overwrite.put(stored(false, 1)).kind).toBe('done')
+})
+
 const [OWN, HIGHER] = [
   { at: 5, actor: 1, step: 0 },
   { at: 6, actor: 2, step: 0 },
