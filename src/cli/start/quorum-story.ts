@@ -124,6 +124,8 @@ export class QuorumStory {
       (await observer.map(map).details(this.#key, { level: 'all' })).vector !== undefined
     await waitFor('serve', signal, async () => {
       for (const id of this.#ids) supervisor.process(id).revive()
+      // A replica answers calls before it serves HTTP, from where the page reads its copies.
+      if (Object.values(supervisor.status).some(({ state }) => state !== 'running')) return false
       try {
         while (await isUsed()) this.#keyNumber++
         return true
