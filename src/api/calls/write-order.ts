@@ -36,9 +36,12 @@ export const QUEUED: WriteKind = { joinsQueue: true }
 const MIXED = 'mixed'
 const NO_PARTS: readonly string[] = []
 
+/** `overdue`: a write of the key has waited for its share of its time. */
+type StartCause = 'released' | 'overdue'
+
 interface Waiter {
   readonly kind: WriteKind
-  readonly start: () => void
+  readonly start: (cause: StartCause) => void
 }
 
 /** A write waits for earlier ones for at most this share of its time. */
@@ -90,9 +93,9 @@ export class WriteOrder implements HeldWrites {
     key: string,
     kind: WriteKind,
     { signal, leftMs }: Pick<Allowance, 'signal' | 'leftMs'>,
-    write: () => Promise<Out>,
+    write: (cause: StartCause) => Promise<Out>,
   ): Promise<Out> {
-    if (signal?.aborted === true) return write()
+    if (signal?.aborted === true) return write('released')
     const waiters = this.#waiting.get(key) ?? new Set()
     this.#waiting.set(key, waiters)
     this.#gate.heldWrites.add(this)
@@ -104,17 +107,17 @@ export class WriteOrder implements HeldWrites {
         if (waiters.size === 0) this.#waiting.delete(key)
         if (this.#waiting.size === 0) this.#gate.heldWrites.delete(this)
       }
-      const start = async (): Promise<Out> => {
+      const start = async (cause: StartCause): Promise<Out> => {
         leave()
-        return write()
+        return write(cause)
       }
       const abort = (): void => {
         leave()
         reject(abortedWrite({ isSent: false }))
         queueMicrotask(() => this.#advance(key))
       }
-      const waiter = { kind, start: bound(() => resolve(start())) }
-      const timer = setTimeout(() => this.#startAllOf(key), WAIT_SHARE * Math.max(0, leftMs))
+      const waiter = { kind, start: bound((cause: StartCause) => resolve(start(cause))) }
+      const timer = setTimeout(() => this.#startAllOf(key, 'overdue'), WAIT_SHARE * Math.max(0, leftMs))
       const removeAbortListener = signal && onAbort(signal, abort)
       waiters.add(waiter)
     })
@@ -169,12 +172,12 @@ export class WriteOrder implements HeldWrites {
     if (this.#waiting.size === 0) return
     for (const { kind, start } of this.#waiting.get(key) ?? []) {
       if (this.#isBehind(key, kind)) return
-      start()
+      start('released')
     }
   }
 
-  #startAllOf(key: string): void {
-    for (const { start } of this.#waiting.get(key) ?? []) start()
+  #startAllOf(key: string, cause: StartCause = 'released'): void {
+    for (const { start } of this.#waiting.get(key) ?? []) start(cause)
   }
 }
 

@@ -7,14 +7,12 @@
  * the replica up.
  */
 import type { Affinity } from '../../core/requests/coordinator-calls.ts'
-import { performance, queueMicrotask } from '../../runtime/system/timers.ts'
+import { queueMicrotask } from '../../runtime/system/timers.ts'
 import type { Allowance } from '../calls/call-options.ts'
-import { WAIT_SHARE, type WriteKind, type WriteOrder } from '../calls/write-order.ts'
+import type { WriteKind, WriteOrder } from '../calls/write-order.ts'
 
 const IN_FLIGHT: WriteKind = { group: 'in flight' }
 const FOLLOWING: WriteKind = { group: 'following' }
-/** Timers count in whole milliseconds, and can fire that much early. */
-const TIMER_MS = 2
 
 /** Where a put waits if it has to. */
 interface Waiting {
@@ -30,8 +28,6 @@ export class OverlappingPuts implements Affinity {
   #inFlight = 0
   /** It is set while further puts have to wait, and lets them start. */
   #release: (() => void) | undefined = undefined
-  /** When the first of the waiting puts has waited too long. */
-  #dueAtMs: number | undefined = undefined
 
   began(): void {
     this.#inFlight++
@@ -48,10 +44,8 @@ export class OverlappingPuts implements Affinity {
   follow<Out>({ order, key, allowance, isPreferred }: Waiting, put: () => Promise<Out>): Promise<Out> {
     if (this.#release === undefined && this.replica >= 0 && !isPreferred(this.replica)) this.#close(order, key)
     if (allowance.signal?.aborted === true || !order.holds(key, FOLLOWING)) return this.#send(put)
-    const dueAtMs = performance.now() + WAIT_SHARE * allowance.leftMs - TIMER_MS
-    this.#dueAtMs = Math.min(this.#dueAtMs ?? dueAtMs, dueAtMs)
-    return order.wait(key, FOLLOWING, allowance, () => {
-      if (performance.now() >= (this.#dueAtMs ?? Infinity)) this.replica = -1
+    return order.wait(key, FOLLOWING, allowance, (cause) => {
+      if (cause === 'overdue') this.replica = -1
       try {
         return this.#send(put)
       } finally {
@@ -70,7 +64,7 @@ export class OverlappingPuts implements Affinity {
     order.began(key, IN_FLIGHT)
     const release = (): void => {
       if (this.#release !== release) return
-      this.#release = this.#dueAtMs = undefined
+      this.#release = undefined
       order.ended(key)
     }
     this.#release = release
