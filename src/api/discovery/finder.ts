@@ -17,7 +17,7 @@ export type Discover = string | readonly string[] | ((url: string) => readonly s
 
 const NAME = /^([^\s:/@#?]+):(\d{1,5})((?:\/[\w.~-]+)*)$/
 const SERVICE = /^_[^\s:/]+$/
-const FORMS = "a name with a port such as 'shop:7101', a list of addresses such as ws://host:port, or a function"
+const FORMS = "a name with a port such as 'shop:7101', an array of addresses such as ['ws://host:7101'], or a function"
 /** Enough for the largest cluster during two overlapping rollouts. */
 const URLS_MAX = 128
 

@@ -132,6 +132,7 @@ export function planOf(options: FleetOptions): JoinPlan {
     isJoinOnly: joinOnly,
     service: typeof discover === 'string' ? discover.toLowerCase() : undefined,
     hasOwnAddress: advertise !== undefined || (listen !== undefined && !isWildcard(listen.host)),
+    mayListChange: !Array.isArray(discover),
     folder: dataDir,
   }
   return { options, cluster, policy, node, limits }

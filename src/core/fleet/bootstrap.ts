@@ -16,7 +16,7 @@
  * The host broadcasts the result of `stateAt` whenever it changes, and on every heartbeat.
  */
 import type { Random } from '../base/random.ts'
-import { BOUND_BEATS, GRANT_BEATS, PRESENT_BEATS } from './timing.ts'
+import { BOUND_BEATS, GRANT_BEATS, PAUSE_MS, PRESENT_BEATS, STABLE_BEATS } from './timing.ts'
 
 /** A process that has no replica slot yet. */
 export interface BootstrapPeer {
@@ -70,6 +70,7 @@ export class Bootstrap {
   /** The time at which the plan was granted. */
   #boundAtMs = 0
   #proposesAtMs = -Infinity
+  #tickedAtMs = Infinity
   #turn = 0
 
   constructor(config: BootstrapConfig) {
@@ -112,9 +113,12 @@ export class Bootstrap {
     this.#decide(nowMs)
   }
 
-  /** Call several times per heartbeat. `isClear` is false if there may be a process that this one does not hear. */
+  /** Call several times per heartbeat and second. `isClear` is false if there may be a process that this one does not hear. */
   tick(nowMs: number, { isClear }: { readonly isClear: boolean }): void {
     this.#decide(nowMs)
+    // A cluster may have started during a pause, so the process looks again before it proposes one.
+    if (nowMs - this.#tickedAtMs > PAUSE_MS) this.#putOff(nowMs + STABLE_BEATS * this.#config.heartbeatMs)
+    this.#tickedAtMs = nowMs
     if (this.#plan === undefined && isClear && !this.#knowsCluster(nowMs)) this.#propose(nowMs)
   }
 
@@ -154,7 +158,11 @@ export class Bootstrap {
     const { random, heartbeatMs } = this.#config
     this.#choice = 'declined'
     this.#declined = [...this.#declined, number].slice(-DECLINED_MAX)
-    this.#proposesAtMs = nowMs + random.below(GRANT_BEATS * heartbeatMs)
+    this.#putOff(nowMs + random.below(GRANT_BEATS * heartbeatMs))
+  }
+
+  #putOff(untilMs: number): void {
+    this.#proposesAtMs = Math.max(this.#proposesAtMs, untilMs)
   }
 
   #propose(nowMs: number): void {

@@ -71,6 +71,8 @@ export interface CreationRules {
   readonly service: string | undefined
   /** Whether its options give it an address, which DNS then does not have to list. */
   readonly hasOwnAddress: boolean
+  /** False for a fixed list of addresses. */
+  readonly mayListChange: boolean
 }
 
 /** Why this process must not propose a new cluster now; `undefined` if it may. */
@@ -97,7 +99,9 @@ export function whyNotCreate(sighting: Sighting, rules: CreationRules, nowMs: nu
       return `connections to ${urls} are refused. A process or a sidecar may be starting, so this one waits for up to a minute`
     return `no answer from ${urls}, where a cluster may run. Check the network to them, or take them out of \`discover\``
   }
-  const needsTime = size === undefined || probes.some(({ isExpected }) => isExpected)
+  // With a size of one no other process has to agree, and the list may not have the others yet.
+  const needsTime =
+    size === undefined || (size === 1 && rules.mayListChange) || probes.some(({ isExpected }) => isExpected)
   const stableMs = needsTime ? STABLE_BEATS * heartbeatMs : 0
   return nowMs - listedAtMs >= stableMs ? undefined : 'looking for the others'
 }

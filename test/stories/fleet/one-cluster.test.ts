@@ -133,3 +133,12 @@ test('a process without data is paused while it searches, and the fleet starts m
     await opening
     expect(await rack.node('d').map('carts').get('k')).toBe(1)
   }))
+
+test('a size of 1, and discovery lists a new process a moment before the one with the data: it joins', () =>
+  inRack({ size: 1 }, async (rack) => {
+    await rack.fleet('a')
+    await rack.node('a').map('carts').set('k', 1)
+    const listedAtMs = performance.now() + 500
+    await rack.fleet('b', { discover: () => (performance.now() < listedAtMs ? ['b'] : ['a', 'b']).map(urlOf) })
+    expect(await rack.node('b').map('carts').get('k')).toBe(1)
+  }))

@@ -13,6 +13,7 @@ const POLICY: Policy = {
   isJoinOnly: false,
   service: 'shop',
   hasOwnAddress: false,
+  mayListChange: false,
   waits: false,
   joinMs: 120_000,
   folder: 'data',

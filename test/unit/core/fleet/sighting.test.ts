@@ -9,6 +9,7 @@ const RULES: CreationRules = {
   isJoinOnly: false,
   service: undefined,
   hasOwnAddress: false,
+  mayListChange: false,
 }
 
 function sightingOf(answers: readonly Probe['answer'][], isExpected: boolean): Sighting {
