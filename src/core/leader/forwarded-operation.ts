@@ -433,7 +433,7 @@ export class ForwardedOperation extends RegisterWrite {
       if (!this.#mayCreate || this.#unanswered === 0)
         return this.conclude(this.#thrown, new LeaderRound(this, by, this.#leaderPosition), turn)
       // A caller that has named the operation may use it again, so that one is not cancelled.
-      if (this.#wasRetry) return this.fail(MAY_CREATE, turn)
+      if (this.#wasRetry) return this.fail({ ...MAY_CREATE, cause: error }, turn)
       this.#attempt.change = { kind: 'cancel' }
       turn.queue()
     }

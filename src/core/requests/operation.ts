@@ -35,6 +35,8 @@ export interface Failure {
   readonly retryAfterMs?: number
   /** Set if no retry of the operation can learn its outcome. */
   readonly isFinal?: boolean
+  /** What the caller's function has thrown. */
+  readonly cause?: unknown
 }
 
 /** The number of replicas that an error reports, and the part of its message about the quorum. */
@@ -292,6 +294,7 @@ export abstract class Operation {
       replicas,
       reasons,
       retryAfterMs,
+      cause: failure.cause,
       ...this.identity(),
     }
     const create = (): QuorateError => new QuorateError(code, message, facts)

@@ -150,7 +150,7 @@ test('the function of a named operation throws while its attempt on an absent ke
   submitted()
   submitted()
   answer(resultOf({ kind: 'condition-failed', now: now(5) }))
-  expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown' })
+  expect(turn.result).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown', cause: { message: 'taken' } })
 })
 
 test('an attempt without an answer, and one that is turned down twice: the first can still take effect', () => {
