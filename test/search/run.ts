@@ -342,11 +342,28 @@ export class Run {
     return disturbances.length === 0 && !hasBlindCluster && !this.#wasDeserted && !isPinned
   }
 
+  get #hasRestingMember(): boolean {
+    const layout = this.#holders[0]?.node?.memberChanges.layout
+    return layout?.now.holders.some((holder) => layout.members[holder]?.intent === 'rests') === true
+  }
+
   /** Does what an operator would, for as long as a write is missing or a key cannot be read. */
   async #attend(): Promise<Audit> {
     const site = this.#site
     const isShort = ({ missing, unread }: Audit): boolean => !site.hasBlindCluster && missing.length + unread.length > 0
+    const needsAll = (map: string): boolean => site.plan.maps[map]?.r === (site.plan.maps[map]?.n ?? 0)
     let audit = await this.#settle()
+    // A member that has stopped counts in the quorums for up to two minutes (docs/operate/fleets.md).
+    if (
+      this.#managesAlone &&
+      audit.missing.length === 0 &&
+      audit.returned === undefined &&
+      audit.unread.some(needsAll) &&
+      this.#hasRestingMember
+    ) {
+      await this.#until(() => !this.#hasRestingMember, STUCK_MS)
+      audit = await this.#settle()
+    }
     if (this.#managesAlone && (audit.missing.length > 0 || audit.unread.some((map) => !this.#mayStayUnread(map))))
       site.report({ kind: 'recovers/operator', what: 'after orderly stops and starts, reads fail or miss writes' })
     if ((isShort(audit) || audit.returned !== undefined) && this.#bringVolumesBack()) audit = await this.#settle()

@@ -110,3 +110,14 @@ test('a fleet of five that is scaled down: has three copies of each key again af
     await sleep(125_000)
     expect([rack.node('a').members().length, rack.copiesOn('abcd', 'carts')]).toEqual([4, 3 * KEYS.length])
   }))
+
+test('r: 3, w: 3, and a fleet of three is scaled down: calls work again after two minutes, without an operator', () =>
+  inRack({ isInMemory: true }, async (rack) => {
+    await settledFleet(rack, 'abc')
+    const flags = rack.node('a').map('flags', { r: 3, w: 3 })
+    await flags.set('sale', true)
+    await rack.stop('c')
+    await expect(flags.get('sale')).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+    await sleep(125_000)
+    expect(await flags.get('sale')).toBe(true)
+  }))
