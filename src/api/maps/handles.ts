@@ -10,7 +10,7 @@ import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
 import { grownFleet } from '../../core/model/membership/grown-fleet.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
-import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
+import { fitsAllKeys, proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import {
   definitionFor,
@@ -421,7 +421,7 @@ export class KeyspaceHandles {
     if (offer === undefined || offer instanceof QuorateError) {
       const registered = found ?? (await this.#register(request, undefined)).definition
       if (registered !== undefined) {
-        proveQuorums(opened(registered), membership)
+        if (fitsAllKeys(registered, membership.layout)) proveQuorums(opened(registered), membership)
         return coordinator.keyspace(opened(registered))
       }
       offer = this.#offerOf(request)

@@ -11,6 +11,7 @@ import { debtsIn, keyspacesOf, whyUnreadable } from '../../core/model/membership
 import { setOf } from '../../core/model/membership/member-set.ts'
 import { indexOf } from '../../core/model/membership/membership.ts'
 import { partsOf, placementOf, positionsOf, wantedCopies } from '../../core/model/membership/placement.ts'
+import { fitsAllKeys } from '../../core/model/membership/prove-quorums.ts'
 import { quorumsOn } from '../../core/recovery/recovery-quorum.ts'
 
 /** One warning for each such keyspace. The definitions have the `n` that is in effect. */
@@ -28,7 +29,7 @@ export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: C
   return [...new Set(warnings)]
 }
 
-/** The warnings of a fleet that follow from its layout, and from the ids of the members that cannot be reached. */
+/** The warnings of a cluster that follow from its layout, and from the ids of the members that cannot be reached. */
 export function fleetWarnings(
   layout: ClusterLayout,
   unreached: readonly string[],
@@ -43,6 +44,7 @@ export function fleetWarnings(
     ...(fleet === undefined ? [] : missingMembers(layout, unreached, definitions)),
     ...owedWrites(layout, definitions),
     ...pinnedSize(layout, definitions),
+    ...unfitQuorums(layout, definitions),
     ...(fleet?.claim === undefined ? [] : [RIVAL_WARNING]),
   ]
 }
@@ -81,6 +83,12 @@ function pinnedSize({ fleet }: ClusterLayout, definitions: readonly KeyspaceDefi
   return [`the fleet does not grow or shrink, since the quorums of ${listOf(named)} name replicas. ${remedy}`]
 }
 
+function unfitQuorums(layout: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
+  const names = new Set(definitions.filter((one) => !fitsAllKeys(one, layout)).map(({ name }) => name))
+  const why = 'its quorums name replicas or zones that no longer have its keys, so calls need all replicas'
+  return [...names].map((name) => `keyspace ${name}: ${why}. Change them with quorate alter ${name}`)
+}
+
 function listOf(definitions: readonly KeyspaceDefinition[]): string {
   const names = [...new Set(definitions.map(({ name }) => name))]
   return `${names.length === 1 ? 'keyspace' : 'keyspaces'} ${names.join(', ')}`
@@ -101,7 +109,7 @@ function missingMembers(
     const remedy =
       count === 2
         ? 'One of two members is never replaced automatically: start it on its data, and check the network to it. Only if it is lost for good, give it up with quorate recover'
-        : 'Start each on its data, or start a successor. If they may have the only copies of a key, successors wait for quorate recover'
+        : 'Start each on its data, or start a successor on an empty folder. If they may have the only copies of a key, successors wait for quorate recover'
     const wide = definitions.filter(
       (one) => count > USUAL_COPIES && one.leader !== true && wantedCopies(one, now) >= count,
     )

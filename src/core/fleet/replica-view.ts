@@ -89,9 +89,14 @@ export function whyNotReady(
     : 'it is copying its share of the keys'
 }
 
+export function givingUp(layout: ClusterLayout, members: readonly number[]): string {
+  if (layout.isForced !== true) return `the members are removing ${namesOf(layout, members)}`
+  return `quorate recover is giving up ${namesOf(layout, members)}, and waits until their leases have ended`
+}
+
 function noMajority(layout: ClusterLayout, away: readonly number[]): string {
   if (layout.isForced === true && away.every((member) => layout.members[member]?.isGivenUp === true))
-    return `quorate recover is giving up ${namesOf(layout, away)}, and waits until their leases have ended`
+    return givingUp(layout, away)
   const remedy =
     'Check the network to them. Start them on their data, without waiting for this one (podManagementPolicy: Parallel). ' +
     'Only if they are lost for good, give them up with quorate recover'

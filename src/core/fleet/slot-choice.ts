@@ -2,13 +2,14 @@
 import type { ErrorCode } from '../base/errors.ts'
 import { readAddresses } from '../model/membership/addresses.ts'
 import type { RecordWrite } from '../model/records/record.ts'
-import { firstLayout, presentIn, readLayout, type ClusterLayout } from '../model/membership/layout.ts'
+import { firstLayout, hasRole, presentIn, readLayout, type ClusterLayout } from '../model/membership/layout.ts'
 import { MEMBERS_MAX } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
 import { claimed, folderOf, returned, type Slot } from './folder-state.ts'
+import { givingUp } from './replica-view.ts'
 import { reasonsOf, type FoundCluster, type Sighting } from './sighting.ts'
 import { STABLE_BEATS } from './timing.ts'
 
@@ -66,6 +67,11 @@ export function initialLayout(size: number): ClusterLayout {
 /** A process without data joins under a new id, unless a slot is vacant and no spare could take it over. */
 export function slotInCluster(cluster: FoundCluster, facts: ChoiceFacts): Claimed {
   const { layout, answering } = cluster
+  // Quorums may name the members that are given up, so a newcomer waits until their ids are free.
+  const givenUp = presentIn(layout).filter(
+    (member) => layout.members[member]?.isGivenUp === true && (layout.isForced === true || !hasRole(layout, member)),
+  )
+  if (givenUp.length > 0) return { kind: 'wait', why: givingUp(layout, givenUp) }
   // One of two holders is no majority, so it can add no member. A successor can only take the slot of one that has stopped.
   const isStuck = layout.now.holders.length <= 2 && holderIds(layout).some((id) => !(id in answering))
   const members = isStuck ? holderIds(layout) : layout.target.filter((id) => indexOf(layout, id) >= 0)

@@ -19,7 +19,7 @@ import type { QuorumPair } from '../model/options/revision.ts'
 import { compile } from '../model/quorum/compile.ts'
 import { findDisjoint, type Sides } from '../model/quorum/intersect.ts'
 import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
-import { applicableExpressions, layoutOf } from '../model/membership/prove-quorums.ts'
+import { expressionsPerZone, layoutOf, textInEffect } from '../model/membership/prove-quorums.ts'
 import { intersects } from '../recovery/recovery-quorum.ts'
 import { voterCount } from '../model/membership/voters.ts'
 import { withCopies } from '../model/options/copies.ts'
@@ -62,7 +62,7 @@ function majority(n: number): Quorum {
 /** Empty if reads of the keyspace can miss writes anyway. */
 function strictQuorums({ read, write }: QuorumPair, list: PreferenceList, membership: Membership): Quorum[] {
   const layout = layoutOf(list, membership, '')
-  const [reads, writes] = [applicableExpressions(read, layout), applicableExpressions(write, layout)]
+  const [reads = [], writes = []] = [read, write].map((text) => expressionsPerZone(textInEffect(text, layout), layout))
   const isStrict = reads.every((one) => writes.every((other) => quorumsIntersect({ reads: one, writes: other })))
   return isStrict ? [...reads, ...writes].map((text) => compile(text, { names: layout.replicas })) : []
 }

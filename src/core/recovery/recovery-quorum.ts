@@ -12,7 +12,7 @@
  * - `isAcceptorQuorum`: an acceptor can vote again (acceptor-recovery.ts).
  */
 import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import { applicableExpressions, layoutOf } from '../model/membership/prove-quorums.ts'
+import { expressionsPerZone, layoutOf, textInEffect } from '../model/membership/prove-quorums.ts'
 import { only, type MemberSet } from '../model/membership/member-set.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
 import type { Membership } from '../model/membership/membership.ts'
@@ -119,7 +119,9 @@ export function quorumsOn(
   const compiled = (text: string): readonly Quorum[] => {
     if (isCount(text)) return [new CountQuorum(Number(text), firstPositions(length))]
     const layout = layoutOf(list, membership, '')
-    return applicableExpressions(text, layout).map((expression) => compile(expression, { names: layout.replicas }))
+    return expressionsPerZone(textInEffect(text, layout), layout).map((expression) =>
+      compile(expression, { names: layout.replicas }),
+    )
   }
   const pairs = quorumPairs(withCopies(definition, length))
   const quorums = (side: 'read' | 'write'): Quorum[] => pairs.flatMap((pair) => compiled(pair[side]))

@@ -37,7 +37,7 @@ import {
   quorumText,
   textAmong,
 } from '../model/quorum/quorum-text.ts'
-import { applicableExpressions, expressionsPerZone, layoutOf } from '../model/membership/prove-quorums.ts'
+import { expressionsPerZone, fitsList, layoutOf, textInEffect } from '../model/membership/prove-quorums.ts'
 import type { Debt } from '../model/membership/fleet-state.ts'
 import { debtOn } from '../model/membership/owed-writes.ts'
 
@@ -262,7 +262,7 @@ export class Keyspace {
       const count = typeof level === 'number' ? level : (countOf(level, list.replicas.length) ?? 0)
       return Number.isInteger(count) && count > list.replicas.length && count <= n
     }
-    const names = applicableExpressions(level, this.#layoutOf(list)).length > 0 ? [] : namesIn(level)
+    const names = fitsList(level, this.#layoutOf(list)) ? [] : namesIn(level)
     return names.length > 0 && names.every((name) => name.startsWith('@') || placesOf(n).includes(name))
   }
 
@@ -327,7 +327,7 @@ export class Keyspace {
     return text
   }
 
-  /** The quorums of a keyspace fit all its keys. That of a call can name members without a copy of the key. */
+  /** An expression that names members without a copy of the key means all replicas for a keyspace. A call counts them as absent. */
   #choice(side: Side, list: PreferenceList, asked: string, of: 'keyspace' | 'call' = 'keyspace'): Choice {
     const level = this.#fromHere(asked, list)
     if (this.#layout !== this.#owner.membership.layout) {
@@ -337,12 +337,14 @@ export class Keyspace {
     }
     // Levels depend only on zones. An expression on either side depends on the replicas.
     const isNamed = this.#isNamed || !isLevel(level)
-    const key = `${side} ${level} ${(isNamed ? list.replicas : list.zones).join(' ')}`
+    const key = `${isLevel(level) ? '' : of} ${side} ${level} ${(isNamed ? list.replicas : list.zones).join(' ')}`
     const known = this.#choices.get(key)
     if (known !== undefined) return known
     const layout = this.#layoutOf(list)
-    const isPartial = of === 'call' && !isLevel(level) && applicableExpressions(level, layout).length === 0
-    const text = isPartial ? textAmong(level, layout) : level
+    const isUnfit = !isLevel(level) && !fitsList(level, layout)
+    if (isUnfit && of === 'keyspace')
+      return remember(this.#choices, key, this.#choice(side, list, textInEffect(level, layout)))
+    const text = isUnfit ? textAmong(level, layout) : level
     const guarantees = this.#guaranteesOf(side, list, text)
     const quorum = quorumOf(text, layout)
     return remember(this.#choices, key, { level, quorum, sloppy: false, ...guarantees })
@@ -368,7 +370,7 @@ export class Keyspace {
     const expression = parts.length === 1 ? (parts[0] as Expression) : and(parts)
     const otherSide = side === 'read' ? 'write' : 'read'
     const pairs = quorumPairs(withCopies(this.definition, list.replicas.length))
-    const others = pairs.flatMap((pair) => expressionsPerZone(pair[otherSide], layout))
+    const others = pairs.flatMap((pair) => expressionsPerZone(textInEffect(pair[otherSide], layout), layout))
     try {
       const strict = others.every((other) => {
         const sides = side === 'read' ? { reads: expression, writes: other } : { reads: other, writes: expression }

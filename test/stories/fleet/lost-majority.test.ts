@@ -1,7 +1,8 @@
 /** What a fleet tells its operator before, during and after the loss of its majority. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { inRack, settledFleet } from '../../support/rack.ts'
+import type { Node } from '../../../src/index.ts'
+import { inRack, KEYS, settledFleet } from '../../support/rack.ts'
 
 test('empty processes in place of two lost members: name quorate recover, and then wait for its end', () =>
   inRack({ leaseMsMax: 20_000 }, async (rack) => {
@@ -55,4 +56,99 @@ test('reads of r: 1, w: 3 in a fleet: survive as many failures as advice and hea
     await sleep(5_000)
     await expect(flags.get('sale')).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
     expect(margin()).toBe(-1)
+  }))
+
+/** Fills two maps with these quorums and one with the defaults, and returns the check that a process has all their keys. */
+async function withNamedQuorums(node: Node, quorum: string): Promise<(reader: Node) => Promise<void>> {
+  const entries = KEYS.map((key) => [key, 1] as const)
+  await node.map('carts').setMany(entries)
+  await node.map('drafts', { write: quorum }).setMany(entries)
+  await node.map('seats', { mode: 'cp', phase2: quorum }).setMany(entries)
+  await sleep(30_000)
+  return async (reader) => {
+    for (const map of [reader.map('carts'), reader.map('drafts'), reader.map('seats', { mode: 'cp' })]) {
+      expect(await Promise.all(KEYS.map((key) => map.get(key)))).toEqual(KEYS.map(() => 1))
+      await map.set('new', reader.id)
+      expect(await map.get('new')).toBe(reader.id)
+    }
+  }
+}
+
+const unfitIn = (node: Node): readonly string[] => node.health().warnings.filter((line) => line.includes('need all'))
+
+test('one of two is given up, and quorums name it: the survivor still hands all maps over', () =>
+  inRack({ leaseMsMax: 2_000 }, async (rack) => {
+    await rack.fleet('a')
+    await settledFleet(rack, 'b')
+    const expectWhole = await withNamedQuorums(rack.node('b'), 'all of (a)')
+    rack.crash('a')
+    await sleep(5_000)
+    await rack.node('b').memberChanges.recover({}, ['a'])
+    await rack.fleet('cd')
+    expect((await rack.stop('b')).error).toBeUndefined()
+    await expectWhole(rack.node('c'))
+  }))
+
+test.for([{}, { size: 3 }])(
+  'two named members of three are given up, with %j: waiting processes get their names',
+  (how) =>
+    inRack({ leaseMsMax: 20_000, ...how }, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const expectWhole = await withNamedQuorums(rack.node('a'), '2 of (a, b, c)')
+      const lost = [rack.node('b').id, rack.node('c').id].toSorted()
+      rack.crash('bc')
+      const joining = rack.fleet('de')
+      await sleep(20_000)
+      await rack.node('a').memberChanges.recover({}, lost)
+      await joining
+      await sleep(30_000)
+      expect([rack.node('d').id, rack.node('e').id].toSorted()).toEqual(lost)
+      expect(unfitIn(rack.node('d'))).toEqual([])
+      rack.crash('a')
+      await expectWhole(rack.node('d'))
+    }),
+)
+
+test.for(['2 of (a, b, c)', 'majority of @west and majority of @east'])(
+  'members are given up that %s needs: calls need all replicas, until the maps are altered',
+  (quorum) =>
+    inRack({ leaseMsMax: 2_000 }, async (rack) => {
+      await Promise.all([rack.fleet('a', { zone: 'west' }), rack.fleet('bc', { zone: 'east' })])
+      await sleep(32_000)
+      const expectWhole = await withNamedQuorums(rack.node('a'), quorum)
+      const lost = [rack.node('b').id, rack.node('c').id]
+      rack.crash('bc')
+      await sleep(5_000)
+      await rack.node('a').memberChanges.recover({}, lost)
+      await expectWhole(rack.node('a'))
+      await rack.fleet('d', { zone: 'west' })
+      await sleep(32_000)
+      await expectWhole(rack.node('d'))
+      expect(unfitIn(rack.node('d'))).toHaveLength(2)
+
+      await rack.node('d').alterKeyspace('drafts', { r: 2, w: 2 })
+      await rack.node('d').alterKeyspace('seats', { phase1: 2, phase2: 2 })
+      await rack.fleet('e', { zone: 'west' })
+      await sleep(32_000)
+      rack.crash('a')
+      await expectWhole(rack.node('e'))
+      expect(unfitIn(rack.node('e'))).toEqual([])
+    }),
+)
+
+test('named members with fixed ids are given up, and others are added: those get all maps', () =>
+  inRack({ leaseMsMax: 2_000 }, async (rack) => {
+    await rack.named('abc')
+    const expectWhole = await withNamedQuorums(rack.node('a'), '2 of (a, b, c)')
+    rack.crash('bc')
+    await sleep(5_000)
+    await rack.node('a').memberChanges.recover({}, ['b', 'c'])
+    await rack.named('de', 'a')
+    await rack.node('a').setMembers(['a', 'd', 'e'])
+    await expectWhole(rack.node('d'))
+    expect(rack.copiesOn('ade', 'drafts')).toBe(3 * KEYS.length)
+    await rack.node('d').alterKeyspace('drafts', { write: '2 of (a, d, e)' })
+    await rack.node('d').alterKeyspace('seats', { phase2: '2 of (a, d, e)' })
+    rack.crash('a')
+    await expectWhole(rack.node('e'))
   }))

@@ -91,17 +91,29 @@ export function expressionsPerZone(text: string, layout: Layout): readonly Expre
   return [...new Set(layout.zones)].map((zone) => quorumExpression(text, { ...layout, zone }))
 }
 
-/**
- * Like `expressionsPerZone`, but empty if the text names a missing replica. That happens to a keyspace created just as the
- * members began to change. No call can use it, and it must not stop replicas or block other keyspaces.
- */
-export function applicableExpressions(text: string, layout: Layout): readonly Expression[] {
+/** Whether a list has the replicas and zones that a canonical text names. */
+export function fitsList(text: string, layout: Layout): boolean {
   try {
-    return expressionsPerZone(text, layout)
+    expressionsPerZone(text, layout)
+    return true
   } catch (error) {
-    if (error instanceof QuorateError) return []
+    if (error instanceof QuorateError) return false
     throw error
   }
+}
+
+/**
+ * The meaning of a keyspace's quorum on a list. The list can lack a named replica or zone if that was given up, or left just as the
+ * keyspace was created. The quorum is then the whole list, which intersects any other.
+ */
+export function textInEffect(text: string, layout: Layout): string {
+  return isLevel(text) || fitsList(text, layout) ? text : String(layout.replicas.length)
+}
+
+/** Whether the quorums of a keyspace mean what they say for every key. */
+export function fitsAllKeys(definition: KeyspaceDefinition, layout: ClusterLayout): boolean {
+  const texts = [definition.read, definition.write].filter((text) => !isLevel(text))
+  return texts.every((text) => layoutsOf(definition, settledIn(layout, layout.now)).every((one) => fitsList(text, one)))
 }
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */
