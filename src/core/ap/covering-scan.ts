@@ -6,6 +6,7 @@ import type { Level } from '../model/quorum/level.ts'
 import type { Scan, ScanLive } from '../protocol/message.ts'
 import { CoverQuorum } from '../requests/cover-quorum.ts'
 import type { Keyspace } from '../requests/keyspace.ts'
+import type { Failure } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { WideOperation } from '../requests/wide-operation.ts'
 import { whyUnreadable } from '../model/membership/owed-writes.ts'
@@ -71,14 +72,29 @@ export abstract class CoveringScan extends WideOperation {
 
   override begin(turn: Turn): void {
     const { keyspace, level } = this.plan
-    const debt = keyspace.debtOn()
-    if (debt !== undefined && keyspace.coveringLists().some((list) => keyspace.readChoice(list, level).strict))
-      return this.fail({ code: 'QUORATE_UNAVAILABLE', why: whyUnreadable(debt) }, turn)
+    const owed = this.#owed
+    if (owed !== undefined) return this.fail(owed, turn)
     if (!this.couldBegin(turn.view)) return this.unavailable(turn)
     const isAp = keyspace.definition.mode === 'ap'
     if (isAp && !turn.knowsLayout && keyspace.coveringLists().some((list) => keyspace.needsLayout(list, level)))
       this.awaitLayout(turn)
     else this.#askFurther(turn)
+  }
+
+  /** A member can have been replaced since the scan began, so that its successor has answered. */
+  protected succeed(result: unknown, turn: Turn): void {
+    const owed = this.#owed
+    if (owed === undefined) turn.end(result)
+    else this.fail(owed, turn)
+  }
+
+  /** The failure of a strict scan while a replaced member may have the only copy of a write. */
+  get #owed(): Failure | undefined {
+    const { keyspace, level } = this.plan
+    const debt = keyspace.debtOn()
+    if (debt === undefined || !keyspace.coveringLists().some((list) => keyspace.readChoice(list, level).strict))
+      return undefined
+    return { code: 'QUORATE_UNAVAILABLE', why: whyUnreadable(debt) }
   }
 
   override lost(position: number, turn: Turn): void {

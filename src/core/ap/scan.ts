@@ -38,7 +38,7 @@ export class ScanOperation extends CoveringScan {
     const { entries, done } = answer
     const member = this.memberAt(position)
     this.#pages.set(member, { member, entries, through: done ? undefined : entries.at(-1)?.key })
-    if (this.needs.met(this.members.answered)) turn.end(mergePages([...this.#pages.values()], this.plan))
+    if (this.needs.met(this.members.answered)) this.succeed(mergePages([...this.#pages.values()], this.plan), turn)
   }
 
   protected override ask(position: number, turn: Turn): void {

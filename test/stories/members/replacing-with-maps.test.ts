@@ -115,3 +115,35 @@ test('quorums that name replicas: a deploy goes through, and the fleet grows aga
         .filter(({ spare }) => spare !== true),
     ).toHaveLength(4)
   }))
+
+test.for([20, 100])(
+  'strict scans are under way for %i ms while a member is replaced: none misses its writes',
+  (delayMs) =>
+    inRack({ size: 3 }, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const events = rack.node('a').map('events', { r: 3, w: 1 })
+      await events.set('first', 1, { level: 'all' })
+      await rack.node('c').map('events').get('first')
+      rack.cutOff('c')
+      await sleep(3_000)
+      await rack.node('c').map('events').set('behind', 1)
+      rack.delay('a', 'd', delayMs)
+      const replacing = rack.fleet('d')
+      await sleep(9_000)
+      const scans: Promise<unknown>[] = []
+      while (!rack.isOpen('d')) {
+        scans.push(
+          events
+            .keys()
+            .next()
+            .then(
+              ({ value }) => value,
+              () => 'refused',
+            ),
+        )
+        await sleep(20)
+      }
+      await replacing
+      expect(new Set(await Promise.all(scans))).toEqual(new Set(['refused']))
+    }),
+)
