@@ -7,6 +7,7 @@
 import type { ClusterLayout } from '../../core/model/membership/layout.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { hasChosenCopies, inEffect, wantedCopies } from '../../core/model/membership/placement.ts'
+import { fitsAllKeys, hasLevels } from '../../core/model/membership/prove-quorums.ts'
 import { withCopies } from '../../core/model/options/copies.ts'
 import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import {
@@ -15,7 +16,6 @@ import {
   withUsualMembers,
   type ClusterShape,
 } from '../../core/model/options/quorum-options.ts'
-import { isLevel } from '../../core/model/quorum/quorum-text.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import type { CollectionProgress } from '../../core/protocol/message.ts'
 import type { WantedOptions } from '../../core/registry/revision-steps.ts'
@@ -60,7 +60,7 @@ export function originOf({
 
 /** A registered keyspace as a backup records it: with the `n` that it has when there are enough members. */
 export function optionsToSave(definition: KeyspaceDefinition, layout: ClusterLayout | undefined): KeyspaceDefinition {
-  if (layout === undefined) return definition
+  if (layout === undefined || !fitsAllKeys(definition, layout)) return definition
   const isCounted = definition.leader !== true && hasLevels(definition)
   if (!isCounted) return inEffect(definition, layout)
   const saved = withCopies(definition, wantedCopies(definition, layout.now))
@@ -74,10 +74,6 @@ function keepingCopies(definition: KeyspaceDefinition): KeyspaceDefinition {
 /** The options with which calls used a saved keyspace. */
 export function optionsInUse({ definition }: SavedOptions, { n = USUAL_COPIES }: Origin): KeyspaceDefinition {
   return n < USUAL_COPIES ? withCopies(definition, Math.min(n, definition.n)) : definition
-}
-
-function hasLevels({ read, write }: KeyspaceDefinition): boolean {
-  return isLevel(read) && isLevel(write)
 }
 
 /**

@@ -8,7 +8,7 @@ import { RecentMap } from '../../core/base/recent-map.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
-import { grownFleet } from '../../core/model/membership/grown-fleet.ts'
+import { grownFleet, withAbsentMembers } from '../../core/model/membership/grown-fleet.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { fitsAllKeys, proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -306,8 +306,20 @@ export class KeyspaceHandles {
 
   /** Throws for options that no keyspace of this cluster can have. */
   #requestFor<V>(name: string, given: HandleOptions<V>): Request {
-    const { membership, isFleet } = this.#parts
+    const { membership } = this.#parts
     const options = withPlainLevels(given, membership)
+    try {
+      return this.#provedRequest(name, options)
+    } catch (error) {
+      // The keyspace may have got these quorums before members were lost. The first call finds that out.
+      const earlier = (membership.layout.lossIn ?? 0) > 0 ? withAbsentMembers(options, membership) : undefined
+      if (earlier === undefined) throw error
+      return { name, ...splitOptions(name, options, earlier.cluster) }
+    }
+  }
+
+  #provedRequest<V>(name: string, options: HandleOptions<V>): Request {
+    const { membership, isFleet } = this.#parts
     const { cluster, awaitsMembers } = isFleet
       ? grownFleet(options, membership)
       : { cluster: membership, awaitsMembers: false }

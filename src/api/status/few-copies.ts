@@ -84,9 +84,18 @@ function pinnedSize({ fleet }: ClusterLayout, definitions: readonly KeyspaceDefi
 }
 
 function unfitQuorums(layout: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
-  const names = new Set(definitions.filter((one) => !fitsAllKeys(one, layout)).map(({ name }) => name))
-  const why = 'its quorums name replicas or zones that no longer have its keys, so calls need all replicas'
-  return [...names].map((name) => `keyspace ${name}: ${why}. Change them with quorate alter ${name}`)
+  const warnings = definitions.flatMap((definition) => {
+    if (fitsAllKeys(definition, layout)) return []
+    const { name, leader } = definition
+    const remedy =
+      leader === true
+        ? 'copy it to a new keyspace with quorate export and quorate import'
+        : `change the quorums with quorate alter ${name}`
+    return [
+      `keyspace ${name}: its quorums no longer fit the members, so its calls and moves need all replicas. Add members that fit, or ${remedy}`,
+    ]
+  })
+  return [...new Set(warnings)]
 }
 
 function listOf(definitions: readonly KeyspaceDefinition[]): string {

@@ -67,11 +67,11 @@ export function initialLayout(size: number): ClusterLayout {
 /** A process without data joins under a new id, unless a slot is vacant and no spare could take it over. */
 export function slotInCluster(cluster: FoundCluster, facts: ChoiceFacts): Claimed {
   const { layout, answering } = cluster
-  // Quorums may name the members that are given up, so a newcomer waits until their ids are free.
+  // With a size, quorums may name the members that are given up. So a newcomer waits until their ids are free.
   const givenUp = presentIn(layout).filter(
     (member) => layout.members[member]?.isGivenUp === true && (layout.isForced === true || !hasRole(layout, member)),
   )
-  if (givenUp.length > 0) return { kind: 'wait', why: givingUp(layout, givenUp) }
+  if (givenUp.length > 0 && layout.fleet?.size !== undefined) return { kind: 'wait', why: givingUp(layout, givenUp) }
   // One of two holders is no majority, so it can add no member. A successor can only take the slot of one that has stopped.
   const isStuck = layout.now.holders.length <= 2 && holderIds(layout).some((id) => !(id in answering))
   const members = isStuck ? holderIds(layout) : layout.target.filter((id) => indexOf(layout, id) >= 0)

@@ -14,15 +14,14 @@ import { QuorateError } from '../base/errors.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import type { MemberSet } from '../model/membership/member-set.ts'
 import { partsOf, Placement, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
-import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { QuorumPair } from '../model/options/revision.ts'
 import { compile } from '../model/quorum/compile.ts'
 import { findDisjoint, type Sides } from '../model/quorum/intersect.ts'
 import { CountQuorum, firstPositions, majorityOf, type Quorum } from '../model/quorum/quorum.ts'
-import { expressionsPerZone, layoutOf, textInEffect } from '../model/membership/prove-quorums.ts'
+import { expressionsPerZone, layoutOf, pairsOn } from '../model/membership/prove-quorums.ts'
 import { intersects } from '../recovery/recovery-quorum.ts'
 import { voterCount } from '../model/membership/voters.ts'
-import { withCopies } from '../model/options/copies.ts'
 
 export interface ReplacementQuery {
   readonly membership: Membership
@@ -48,9 +47,7 @@ export function isReplacementKnown({ membership, definitions, replica, informed 
   if (!holds(new Placement(membership, ({ voters }) => voterCount(voters.length), 'voters'), () => [])) return false
   return [...definitions].every((definition) =>
     holds(placementOf(definition, membership), (list) =>
-      quorumPairs(withCopies(definition, list.replicas.length)).flatMap((pair) =>
-        strictQuorums(pair, list, membership),
-      ),
+      pairsOn(list, definition, membership).flatMap((pair) => strictQuorums(pair, list, membership)),
     ),
   )
 }
@@ -62,7 +59,7 @@ function majority(n: number): Quorum {
 /** Empty if reads of the keyspace can miss writes anyway. */
 function strictQuorums({ read, write }: QuorumPair, list: PreferenceList, membership: Membership): Quorum[] {
   const layout = layoutOf(list, membership, '')
-  const [reads = [], writes = []] = [read, write].map((text) => expressionsPerZone(textInEffect(text, layout), layout))
+  const [reads, writes] = [expressionsPerZone(read, layout), expressionsPerZone(write, layout)]
   const isStrict = reads.every((one) => writes.every((other) => quorumsIntersect({ reads: one, writes: other })))
   return isStrict ? [...reads, ...writes].map((text) => compile(text, { names: layout.replicas })) : []
 }

@@ -11,13 +11,13 @@
  *   enough, since no more data exists.
  * - `isAcceptorQuorum`: an acceptor can vote again (acceptor-recovery.ts).
  */
-import { quorumPairs, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import { expressionsPerZone, layoutOf, textInEffect } from '../model/membership/prove-quorums.ts'
+import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { expressionsPerZone, layoutOf, pairsOn } from '../model/membership/prove-quorums.ts'
 import { only, type MemberSet } from '../model/membership/member-set.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import { partsOf, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
-import { isCount, withCopies } from '../model/options/copies.ts'
+import { isCount } from '../model/options/copies.ts'
 import { compile } from '../model/quorum/compile.ts'
 import { count, CountQuorum, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
 
@@ -119,11 +119,9 @@ export function quorumsOn(
   const compiled = (text: string): readonly Quorum[] => {
     if (isCount(text)) return [new CountQuorum(Number(text), firstPositions(length))]
     const layout = layoutOf(list, membership, '')
-    return expressionsPerZone(textInEffect(text, layout), layout).map((expression) =>
-      compile(expression, { names: layout.replicas }),
-    )
+    return expressionsPerZone(text, layout).map((expression) => compile(expression, { names: layout.replicas }))
   }
-  const pairs = quorumPairs(withCopies(definition, length))
+  const pairs = pairsOn(list, definition, membership)
   const quorums = (side: 'read' | 'write'): Quorum[] => pairs.flatMap((pair) => compiled(pair[side]))
   return { list, reads: quorums('read'), writes: quorums('write') }
 }

@@ -10,7 +10,6 @@ import {
   type KeyspaceDefinition,
 } from '../model/options/keyspace-definition.ts'
 import type { Repair, ResolvedKeyspace } from '../model/options/options.ts'
-import { withCopies } from '../model/options/copies.ts'
 import type { ClusterLayout, Member } from '../model/membership/layout.ts'
 import { placesOf, publicName } from '../model/membership/places.ts'
 import type { Membership } from '../model/membership/membership.ts'
@@ -37,7 +36,7 @@ import {
   quorumText,
   textAmong,
 } from '../model/quorum/quorum-text.ts'
-import { expressionsPerZone, fitsList, layoutOf, textInEffect } from '../model/membership/prove-quorums.ts'
+import { expressionsPerZone, fitsList, layoutOf, pairsOn } from '../model/membership/prove-quorums.ts'
 import type { Debt } from '../model/membership/fleet-state.ts'
 import { debtOn } from '../model/membership/owed-writes.ts'
 
@@ -223,9 +222,8 @@ export class Keyspace {
   /** While the options are being changed, calls need the quorums from before as well (options/revision.ts). */
   #defaultChoice(side: Side, list: PreferenceList): Choice {
     if (list.joint !== undefined) return jointChoice(list, (part) => this.#defaultChoice(side, part))
-    const definition = withCopies(this.definition, list.replicas.length)
-    const choice = this.#choice(side, list, definition[side])
-    const before = definition.revised?.before?.[side]
+    const [present, before] = pairsOn(list, this.definition, this.#owner.membership).map((pair) => pair[side])
+    const choice = this.#choice(side, list, present as string)
     if (before === undefined || before === choice.level) return choice
     const other = this.#choice(side, list, before)
     return {
@@ -327,7 +325,7 @@ export class Keyspace {
     return text
   }
 
-  /** An expression that names members without a copy of the key means all replicas for a keyspace. A call counts them as absent. */
+  /** The quorums of a keyspace fit all its keys. That of a call can name members without a copy of the key. */
   #choice(side: Side, list: PreferenceList, asked: string, of: 'keyspace' | 'call' = 'keyspace'): Choice {
     const level = this.#fromHere(asked, list)
     if (this.#layout !== this.#owner.membership.layout) {
@@ -337,14 +335,12 @@ export class Keyspace {
     }
     // Levels depend only on zones. An expression on either side depends on the replicas.
     const isNamed = this.#isNamed || !isLevel(level)
-    const key = `${isLevel(level) ? '' : of} ${side} ${level} ${(isNamed ? list.replicas : list.zones).join(' ')}`
+    const key = `${side} ${level} ${(isNamed ? list.replicas : list.zones).join(' ')}`
     const known = this.#choices.get(key)
     if (known !== undefined) return known
     const layout = this.#layoutOf(list)
-    const isUnfit = !isLevel(level) && !fitsList(level, layout)
-    if (isUnfit && of === 'keyspace')
-      return remember(this.#choices, key, this.#choice(side, list, textInEffect(level, layout)))
-    const text = isUnfit ? textAmong(level, layout) : level
+    const isPartial = of === 'call' && !isLevel(level) && !fitsList(level, layout)
+    const text = isPartial ? textAmong(level, layout) : level
     const guarantees = this.#guaranteesOf(side, list, text)
     const quorum = quorumOf(text, layout)
     return remember(this.#choices, key, { level, quorum, sloppy: false, ...guarantees })
@@ -369,8 +365,8 @@ export class Keyspace {
     const parts = levels.map((level) => quorumExpression(level, layout))
     const expression = parts.length === 1 ? (parts[0] as Expression) : and(parts)
     const otherSide = side === 'read' ? 'write' : 'read'
-    const pairs = quorumPairs(withCopies(this.definition, list.replicas.length))
-    const others = pairs.flatMap((pair) => expressionsPerZone(textInEffect(pair[otherSide], layout), layout))
+    const pairs = pairsOn(list, this.definition, this.#owner.membership)
+    const others = pairs.flatMap((pair) => expressionsPerZone(pair[otherSide], layout))
     try {
       const strict = others.every((other) => {
         const sides = side === 'read' ? { reads: expression, writes: other } : { reads: other, writes: expression }

@@ -1,6 +1,7 @@
 /** What a fleet tells its operator before, during and after the loss of its majority. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { optionsToSave } from '../../../src/api/backup/restore-options.ts'
 import type { Node } from '../../../src/index.ts'
 import { inRack, KEYS, settledFleet } from '../../support/rack.ts'
 
@@ -61,12 +62,15 @@ test('reads of r: 1, w: 3 in a fleet: survive as many failures as advice and hea
 /** Fills two maps with these quorums and one with the defaults, and returns the check that a process has all their keys. */
 async function withNamedQuorums(node: Node, quorum: string): Promise<(reader: Node) => Promise<void>> {
   const entries = KEYS.map((key) => [key, 1] as const)
-  await node.map('carts').setMany(entries)
-  await node.map('drafts', { write: quorum }).setMany(entries)
-  await node.map('seats', { mode: 'cp', phase2: quorum }).setMany(entries)
+  const mapsOf = (store: Node) => [
+    store.map('carts'),
+    store.map('drafts', { write: quorum }),
+    store.map('seats', { mode: 'cp', phase2: quorum }),
+  ]
+  for (const map of mapsOf(node)) await map.setMany(entries)
   await sleep(30_000)
   return async (reader) => {
-    for (const map of [reader.map('carts'), reader.map('drafts'), reader.map('seats', { mode: 'cp' })]) {
+    for (const map of [...mapsOf(reader), reader.map('drafts')]) {
       expect(await Promise.all(KEYS.map((key) => map.get(key)))).toEqual(KEYS.map(() => 1))
       await map.set('new', reader.id)
       expect(await map.get('new')).toBe(reader.id)
@@ -151,4 +155,57 @@ test('named members with fixed ids are given up, and others are added: those get
     await rack.node('d').alterKeyspace('seats', { phase2: '2 of (a, d, e)' })
     rack.crash('a')
     await expectWhole(rack.node('e'))
+  }))
+
+test('a lost zone of one member returns with two: its CP quorums do not choose two values', () =>
+  inRack({ leaseMsMax: 2_000 }, async (rack) => {
+    await Promise.all([rack.fleet('ab', { zone: 'west' }), rack.fleet('c', { zone: 'east' })])
+    await sleep(32_000)
+    const seatsOn = (name: string) =>
+      rack.node(name).map('seats', { mode: 'cp', phase1: '1 of @east', phase2: '1 of @east' })
+    await seatsOn('a').set('first', 'a')
+    const lost = [rack.node('b').id, rack.node('c').id]
+    rack.crash('bc')
+    await sleep(5_000)
+    await rack.node('a').memberChanges.recover({}, lost)
+    await rack.fleet('de', { zone: 'east' })
+    await sleep(32_000)
+    await seatsOn('d').set('second', 'd')
+    expect(await seatsOn('e').get('second')).toBe('d')
+    rack.cutOff('d')
+    const claims = await Promise.allSettled(['d', 'e'].map((name) => seatsOn(name).setIfAbsent('third', name)))
+    expect(claims.filter(({ status }) => status === 'fulfilled').length).toBeLessThan(2)
+  }))
+
+test('members are lost during a change to quorums that name them: the map can be changed again', () =>
+  inRack({ leaseMsMax: 2_000 }, async (rack) => {
+    await rack.named('abc')
+    const [a, write] = [rack.node('a'), '2 of (a, b, c)']
+    await a.map('drafts').set('k', 1, { level: 'all' })
+    rack.delay('bc', 'a', 100)
+    const altering = a.alterKeyspace('drafts', { write }).catch((error: unknown) => error)
+    while (a.wiring.replica?.keyspaces()[0]?.definition.write !== write) await sleep(10)
+    rack.crash('bc')
+    expect(await altering).toBeInstanceOf(Error)
+    await sleep(5_000)
+    await a.memberChanges.recover({}, ['b', 'c'])
+    await a.alterKeyspace('drafts', { read: 'quorum', write: 'quorum' })
+    expect([await a.map('drafts').get('k'), unfitIn(a)]).toEqual([1, []])
+  }))
+
+test('a map with a leader whose quorums name lost members: is served, and a backup keeps its number of copies', () =>
+  inRack({ leaseMsMax: 5_000 }, async (rack) => {
+    await rack.named('abc')
+    const a = rack.node('a')
+    const orders = a.map('orders', { mode: 'cp', leader: true, phase2: '2 of (a, b, c)' })
+    await orders.set('k', 1)
+    await sleep(30_000)
+    rack.crash('bc')
+    await sleep(5_000)
+    await a.memberChanges.recover({}, ['b', 'c'])
+    await sleep(10_000)
+    expect(await orders.get('k')).toBe(1)
+    expect(unfitIn(a).join()).toContain('quorate export')
+    const definition = await a.backupAccess.registered('orders')
+    expect(definition && optionsToSave(definition, a.memberChanges.layout)).toMatchObject({ n: 3 })
   }))

@@ -137,7 +137,7 @@ test.for([20, 100])(
             .keys()
             .next()
             .then(
-              ({ value }) => value,
+              ({ value }) => String(value),
               () => 'refused',
             ),
         )

@@ -6,7 +6,10 @@
  * for the proof, and are refused if they do not intersect.
  */
 import { invalid, QuorateError } from '../../base/errors.ts'
-import type { KeyspaceDefinition } from '../options/keyspace-definition.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { withCopies } from '../options/copies.ts'
+import { quorumPairs, type KeyspaceDefinition } from '../options/keyspace-definition.ts'
+import type { QuorumPair } from '../options/revision.ts'
 import type { ResolvedKeyspace } from '../options/options.ts'
 import type { ClusterLayout, Member } from './layout.ts'
 import type { Membership } from './membership.ts'
@@ -103,17 +106,52 @@ export function fitsList(text: string, layout: Layout): boolean {
 }
 
 /**
- * The meaning of a keyspace's quorum on a list. The list can lack a named replica or zone if that was given up, or left just as the
- * keyspace was created. The quorum is then the whole list, which intersects any other.
+ * The read and write quorums of a keyspace on a list, and during a change of its options also the earlier ones.
+ *
+ * Expressions were proved for the members of their time. After some were given up, a list can lack a named replica or zone, or have
+ * so many replicas in a zone that the quorums no longer intersect. Both quorums are then the whole list.
  */
-export function textInEffect(text: string, layout: Layout): string {
-  return isLevel(text) || fitsList(text, layout) ? text : String(layout.replicas.length)
+export function pairsOn(
+  list: PreferenceList,
+  definition: KeyspaceDefinition,
+  cluster: Cluster | ClusterLayout,
+): readonly QuorumPair[] {
+  const { length } = list.replicas
+  return quorumPairs(withCopies(definition, length)).map((pair) =>
+    hasLevels(pair) || holdsOn(pair, layoutOf(list, cluster, '')) ? pair : { read: `${length}`, write: `${length}` },
+  )
 }
 
 /** Whether the quorums of a keyspace mean what they say for every key. */
 export function fitsAllKeys(definition: KeyspaceDefinition, layout: ClusterLayout): boolean {
-  const texts = [definition.read, definition.write].filter((text) => !isLevel(text))
-  return texts.every((text) => layoutsOf(definition, settledIn(layout, layout.now)).every((one) => fitsList(text, one)))
+  if (hasLevels(definition)) return true
+  const pair = inEffect(definition, layout)
+  return layoutsOf(definition, settledIn(layout, layout.now)).every((one) => holdsOn(pair, one))
+}
+
+export function hasLevels({ read, write }: QuorumPair): boolean {
+  return isLevel(read) && isLevel(write)
+}
+
+/** The partitions of a keyspace have few distinct lists, and a proof can take long. */
+const PROOFS = new RecentMap<string, boolean>(4_096)
+
+function holdsOn({ read, write }: QuorumPair, layout: Layout): boolean {
+  const key = JSON.stringify([read, write, layout.replicas.map((id, at) => `${id} ${layout.zones[at]}`).toSorted()])
+  let holds = PROOFS.get(key)
+  if (holds !== undefined) return holds
+  try {
+    const [readSets, writeSets] = [expressionsPerZone(read, layout), expressionsPerZone(write, layout)]
+    holds =
+      (isFixed(read) && isFixed(write)) ||
+      readSets.every((reads) => writeSets.every((writes) => findDisjoint({ reads, writes }) === undefined))
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error
+    // A proof that takes too long has found nothing against the quorums.
+    holds = error.code === 'QUORATE_LIMIT' && fitsList(read, layout) && fitsList(write, layout)
+  }
+  PROOFS.set(key, holds)
+  return holds
 }
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */

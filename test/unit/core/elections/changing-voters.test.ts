@@ -208,5 +208,6 @@ test('quorums that name replicas while a voter leaves: are refused, and stop no 
     { code: 'bad-definition', detail: matching('2 of (a, b, c)') },
   ])
   const membership = membershipFor(switched(COPYING))
-  expect(new RecoveryQuorum(definition, membership, B).coversWrites(setOf([C]))).toBe(true)
+  const rules = new RecoveryQuorum(definition, membership, B)
+  expect([rules.coversWrites(setOf([C])), rules.coversWrites(setOf([C, D]))]).toEqual([false, true])
 })

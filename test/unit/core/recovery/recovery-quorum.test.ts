@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import type { KeyspaceDefinition } from '../../../../src/core/model/options/keyspace-definition.ts'
 import { setOf } from '../../../../src/core/model/membership/member-set.ts'
+import { dualText, isLevel } from '../../../../src/core/model/quorum/quorum-text.ts'
 import { RecoveryQuorum } from '../../../../src/core/recovery/recovery-quorum.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 
@@ -10,7 +11,7 @@ function cluster(ids: string, zones: readonly string[] = []): ReturnType<typeof 
 }
 
 function definition(n: number, write: string): KeyspaceDefinition {
-  return { name: 'k', mode: 'ap', n, read: '1', write, conflicts: 'siblings' }
+  return { name: 'k', mode: 'ap', n, read: isLevel(write) ? '1' : dualText(write), write, conflicts: 'siblings' }
 }
 
 /** Whether replica a has recovered after sessions with replicas that are in sync, and with others that are recovering. */
