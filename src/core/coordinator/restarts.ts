@@ -2,7 +2,9 @@
  * Restarts calls whose quorums no longer hold, because the options of their keyspace or the members have changed. A call
  * that may have had an effect restarts as a retry of the same operation.
  */
+import type { ClusterLayout } from '../model/membership/layout.ts'
 import type { LayoutChange } from '../model/membership/membership.ts'
+import { debtsIn, keyspacesOf } from '../model/membership/owed-writes.ts'
 import { isSameList, partsOf } from '../model/membership/placement.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { Call } from '../requests/coordinator-calls.ts'
@@ -87,6 +89,21 @@ export class Restarts {
       if (call === undefined || call.kind === 'register-get' || call.kind === 'change') {
         turn(operation, (its) => operation.displaced(its), now, step)
       } else this.#restart(operation, now, step)
+    }
+  }
+
+  /** Restarts the reads if a debt has ended. Answers from before lack the writes that were owed. */
+  afterDebts(before: ClusterLayout, layout: ClusterLayout, now: Now, step: Step): void {
+    const { inFlight } = this.#config
+    const ended = debtsIn(before).filter(
+      ({ name, at }) => !debtsIn(layout).some((debt) => debt.name === name && debt.at === at),
+    )
+    if (ended.length === 0) return
+    const owed = new Set(ended.flatMap(keyspacesOf))
+    for (const operation of inFlight.all()) {
+      const { call } = operation
+      const isAffected = (call?.kind === 'get' || call?.kind === 'scan') && owed.has(call.keyspace.records)
+      if (isAffected && inFlight.has(operation)) this.#restart(operation, now, step)
     }
   }
 

@@ -147,3 +147,24 @@ test.for([20, 100])(
       expect(new Set(await Promise.all(scans))).toEqual(new Set(['refused']))
     }),
 )
+
+test('strict reads are under way while the data of a replaced member returns: none misses its writes', () =>
+  inRack({ size: 3 }, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('c').map('events', { r: 3, w: 1 }).set('first', 1, { level: 'all' })
+    rack.cutOff('c')
+    await sleep(3_000)
+    await rack.node('c').map('events').set('behind', 1)
+    await replace(rack, 'd')
+    await replace(rack, 'e')
+    const events = rack.node('e').map('events')
+    await events.get('first', { level: 'one' })
+    rack.heal()
+    rack.delay('b', 'e', 1_500)
+    const reads: Promise<unknown>[] = []
+    while (reads.length < 400) {
+      reads.push(events.get('behind').catch(() => 'refused'))
+      await sleep(50)
+    }
+    expect(new Set(await Promise.all(reads))).toEqual(new Set(['refused', 1]))
+  }))
