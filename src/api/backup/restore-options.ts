@@ -60,9 +60,10 @@ export function originOf({
 
 /** A registered keyspace as a backup records it: with the `n` that it has when there are enough members. */
 export function optionsToSave(definition: KeyspaceDefinition, layout: ClusterLayout | undefined): KeyspaceDefinition {
-  if (layout === undefined || !fitsAllKeys(definition, layout)) return definition
+  if (layout === undefined) return definition
   const isCounted = definition.leader !== true && hasLevels(definition)
-  if (!isCounted) return inEffect(definition, layout)
+  if (!isCounted && fitsAllKeys(definition, layout)) return inEffect(definition, layout)
+  if (definition.leader === true) return definition
   const saved = withCopies(definition, wantedCopies(definition, layout.now))
   return hasChosenCopies(definition, layout.now) ? keepingCopies(saved) : saved
 }

@@ -209,3 +209,17 @@ test('a map with a leader whose quorums name lost members: is served, and a back
     const definition = await a.backupAccess.registered('orders')
     expect(definition && optionsToSave(definition, a.memberChanges.layout)).toMatchObject({ n: 3 })
   }))
+
+test('a zone is given up, so that each-quorum no longer meets a phase 2 of one: a CP write needs all replicas', () =>
+  inRack({ leaseMsMax: 2_000 }, async (rack) => {
+    await Promise.all([rack.fleet('abc', { zone: 'west' }), rack.fleet('def', { zone: 'east' })])
+    await sleep(32_000)
+    const seats = rack.node('a').map('seats', { mode: 'cp', phase1: 'each-quorum', phase2: 1 })
+    await seats.set('first', 1)
+    const lost = ['d', 'e', 'f'].map((name) => rack.node(name).id)
+    rack.crash('def')
+    await sleep(5_000)
+    await rack.node('a').memberChanges.recover({}, lost)
+    expect((await seats.set('second', 1)).reached).toBe(3)
+    expect(unfitIn(rack.node('b'))).toHaveLength(1)
+  }))

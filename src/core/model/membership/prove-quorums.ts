@@ -7,7 +7,7 @@
  */
 import { invalid, QuorateError } from '../../base/errors.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { withCopies } from '../options/copies.ts'
+import { isCount, withCopies } from '../options/copies.ts'
 import { quorumPairs, type KeyspaceDefinition } from '../options/keyspace-definition.ts'
 import type { QuorumPair } from '../options/revision.ts'
 import type { ResolvedKeyspace } from '../options/options.ts'
@@ -108,7 +108,7 @@ export function fitsList(text: string, layout: Layout): boolean {
 /**
  * The read and write quorums of a keyspace on a list, and during a change of its options also the earlier ones.
  *
- * Expressions were proved for the members of their time. After some were given up, a list can lack a named replica or zone, or have
+ * Quorums were proved for the members of their time. After some were given up, a list can lack a named replica or zone, or have
  * so many replicas in a zone that the quorums no longer intersect. Both quorums are then the whole list.
  */
 export function pairsOn(
@@ -118,15 +118,22 @@ export function pairsOn(
 ): readonly QuorumPair[] {
   const { length } = list.replicas
   return quorumPairs(withCopies(definition, length)).map((pair) =>
-    hasLevels(pair) || holdsOn(pair, layoutOf(list, cluster, '')) ? pair : { read: `${length}`, write: `${length}` },
+    !dependsOnMembers(pair, definition) || holdsOn(pair, layoutOf(list, cluster, ''))
+      ? pair
+      : { read: `${length}`, write: `${length}` },
   )
 }
 
 /** Whether the quorums of a keyspace mean what they say for every key. */
 export function fitsAllKeys(definition: KeyspaceDefinition, layout: ClusterLayout): boolean {
-  if (hasLevels(definition)) return true
+  if (!dependsOnMembers(definition, definition)) return true
   const pair = inEffect(definition, layout)
   return layoutsOf(definition, settledIn(layout, layout.now)).every((one) => holdsOn(pair, one))
+}
+
+/** Counts are scaled with the copies, and the levels of an AP keyspace need not intersect. */
+function dependsOnMembers(pair: QuorumPair, { mode }: KeyspaceDefinition): boolean {
+  return mode === 'cp' ? !isCount(pair.read) || !isCount(pair.write) : !hasLevels(pair)
 }
 
 export function hasLevels({ read, write }: QuorumPair): boolean {
