@@ -51,6 +51,7 @@ export class Run {
 
   /** Whether there was a moment without a running process that holds keys. */
   #wasDeserted = false
+  #recoveredAtMs = -Infinity
   #mergedAtMs: number | undefined
 
   constructor(site: Site) {
@@ -324,6 +325,7 @@ export class Run {
     const lost = pod.machine.run(() => changes.unreached)
     if (lost.length === 0 && changes.debtors.length === 0) return false
     site.forget()
+    this.#recoveredAtMs = site.pods.nowMs
     const recovered = pod.machine.run(async () => {
       if (lost.length > 0) await changes.recover({ timeoutMs: MERGE_MS }, lost)
       for (const debtor of changes.debtors) await changes.remove(debtor, {})
@@ -385,6 +387,17 @@ export class Run {
     return this.#holders.length === 0 || hasOwnQuorums || (mode === 'cp' && hasLostData && amnesias.length > 0)
   }
 
+  /** No merge adds a CP write that the operator has given up. It has to stay in set-aside data, with a warning that says how to restore it. */
+  #awaitsRestore(write: Operation): boolean {
+    const { plan, ledger } = this.#site
+    if (plan.maps[write.map]?.mode !== 'cp' || write.endedAtMs > this.#recoveredAtMs) return false
+    const warning = this.#open.filter(
+      ({ machine, node }) => machine.run(() => node?.wiring.setAside.warnings.length) !== 0,
+    )
+    const places = ledger.places().filter(({ isSetAside, pod }) => isSetAside && warning.some((one) => one === pod))
+    return !new KeyLaw(this.#evidence, write).missing((one) => places.some(({ has }) => has(one))).includes(write)
+  }
+
   async #finish(): Promise<void> {
     const site = this.#site
     const audit = await this.#attend()
@@ -395,6 +408,10 @@ export class Run {
     }
     const places = site.ledger.places()
     for (const write of audit.missing) {
+      if (this.#awaitsRestore(write)) {
+        site.excuse('amnesia')
+        continue
+      }
       const where = places
         .filter(({ has }) => has(write))
         .map(({ disk, isSetAside }) => (isSetAside ? `${disk} (set aside)` : disk))
