@@ -18,7 +18,7 @@ import { checkKey } from '../calls/key-text.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import type { Store } from '../node/store.ts'
 import { withoutDroppedDots } from '../../core/ap/dropped-dots.ts'
-import { QuorateError } from '../../core/base/errors.ts'
+import { QuorateError, restated } from '../../core/base/errors.ts'
 import { stepOf } from '../../core/model/options/revision.ts'
 import { stampOf } from '../../core/model/records/hybrid-time.ts'
 import { highestOf } from '../../core/model/records/rank.ts'
@@ -256,7 +256,12 @@ export async function keyspaceToRestore(
   const wanted = optionsFor(access.membership, saved, origin)
   const { former, ...options } = wanted
   const isNew = (await access.registered(options.name)) === undefined
-  let { definition } = await store.handle(options).open()
+  let { definition } = await store
+    .handle(options)
+    .open()
+    .catch((error: unknown) => {
+      throw isNew ? withRemedy(error, options.name) : error
+    })
   const isAsSaved = optionsFingerprint(definition) === optionsFingerprint(options)
   const isAltered = definition.revised !== undefined && stepOf(definition.revised) === 0
   if (former !== undefined && isAsSaved && !isAltered)
@@ -282,6 +287,16 @@ export async function keyspaceToRestore(
   const absentKeys = keptFor(isUnrelated ? Infinity : ASK_AGAIN_MS, ask)
   const keyspace: BackupKeyspace = new BackupKeyspace(store, definition, { isUnrelated, absentKeys })
   return keyspace
+}
+
+/** The quorums of a backup can name replicas or zones that this cluster lacks. */
+function withRemedy(error: unknown, name: string): unknown {
+  if (!(error instanceof QuorateError)) return error
+  if (error.code !== 'QUORATE_INVALID_OPTION' && error.code !== 'QUORATE_QUORUMS_DISJOINT') return error
+  const [why] = error.message.split('\n')
+  const remedy = 'Use members that fit, or first create the keyspace with the same mode and other quorums'
+  const message = `keyspace ${name} cannot be created with the options in the backup (${why}). ${remedy}`
+  return restated(error, { message, keyspace: name })
 }
 
 /** Callers share one question, and its answer for this long. A failure is not kept. */

@@ -89,7 +89,7 @@ function unfitQuorums(layout: ClusterLayout, definitions: readonly KeyspaceDefin
     const { name, leader } = definition
     const remedy =
       leader === true
-        ? 'copy it to a new keyspace with quorate export and quorate import'
+        ? 'create a new CP keyspace, and fill it with quorate export and quorate import'
         : `change the quorums with quorate alter ${name}`
     return [
       `keyspace ${name}: its quorums no longer fit the members, so its calls and moves need all replicas. Add members that fit, or ${remedy}`,
@@ -127,7 +127,8 @@ function missingMembers(
       `the fleet misses ${missing.length} of its ${count} members: ${namesOf(layout, missing)}. ${remedy}${limit}`,
     ]
   }
-  if (fleet?.hasShrunk !== true || fleet.size !== undefined || count >= USUAL_COPIES || next !== undefined) return []
+  if (fleet?.hasShrunk !== true || count >= Math.min(USUAL_COPIES, fleet.size ?? Infinity) || next !== undefined)
+    return []
   const remedy = `Run three processes, or set QUORATE_SIZE to ${count} if that is intended`
   return [`the fleet has shrunk to ${count === 1 ? 'one member' : 'two members'}, and survives no failure. ${remedy}`]
 }

@@ -1,7 +1,8 @@
 /** What a fleet tells its operator before, during and after the loss of its majority. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { optionsToSave } from '../../../src/api/backup/restore-options.ts'
+import { keyspaceToRestore } from '../../../src/api/backup/backup.ts'
+import { optionsToSave, originOf } from '../../../src/api/backup/restore-options.ts'
 import type { Node } from '../../../src/index.ts'
 import { inRack, KEYS, settledFleet } from '../../support/rack.ts'
 
@@ -24,18 +25,21 @@ test('empty processes in place of two lost members: name quorate recover, and th
     expect(await rack.node('b').map('carts').get('alice')).toBe('milk')
   }))
 
-test('a fleet of three that was recovered at one member: warns until it has three again', () =>
-  inRack({ leaseMsMax: 2_000 }, async (rack) => {
-    await settledFleet(rack, 'abc')
-    const lost = [rack.node('b').id, rack.node('c').id]
-    rack.crash('bc')
-    await sleep(5_000)
-    await rack.node('a').memberChanges.recover({}, lost)
-    await settledFleet(rack, 'd')
-    expect(rack.node('a').health().warnings.join()).toContain('has shrunk to two members')
-    await settledFleet(rack, 'e')
-    expect(rack.node('a').health().warnings).toEqual([])
-  }))
+test.for([{}, { size: 3 }])(
+  'a fleet of three with %j that was recovered at one member: warns until it has three again',
+  (how) =>
+    inRack({ leaseMsMax: 2_000, ...how }, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const lost = [rack.node('b').id, rack.node('c').id]
+      rack.crash('bc')
+      await sleep(5_000)
+      await rack.node('a').memberChanges.recover({}, lost)
+      await settledFleet(rack, 'd')
+      expect(rack.node('a').health().warnings.join()).toContain('has shrunk to two members')
+      await settledFleet(rack, 'e')
+      expect(rack.node('a').health().warnings).toEqual([])
+    }),
+)
 
 test('reads of r: 1, w: 3 in a fleet: survive as many failures as advice and health() say', () =>
   inRack({}, async (rack) => {
@@ -222,4 +226,22 @@ test('a zone is given up, so that each-quorum no longer meets a phase 2 of one: 
     await rack.node('a').memberChanges.recover({}, lost)
     expect((await seats.set('second', 1)).reached).toBe(3)
     expect(unfitIn(rack.node('b'))).toHaveLength(1)
+  }))
+
+test('a backup whose quorums name a lost zone: the restore names the keyspace, and takes one with other quorums', () =>
+  inRack({ zone: 'west' }, async (rack) => {
+    await rack.named('a')
+    const a = rack.node('a')
+    const definition = {
+      name: 'drafts',
+      mode: 'ap',
+      n: 1,
+      read: '1 of @east',
+      write: '1 of @east',
+      conflicts: 'siblings',
+    } as const
+    const open = () => keyspaceToRestore(a, { definition, drops: 0, former: undefined }, originOf(a.backupAccess))
+    await expect(open()).rejects.toThrow(/keyspace drafts .*no zone @east.*first create/)
+    await a.map('drafts').set('k', 1)
+    expect((await open()).definition.name).toBe('drafts')
   }))
