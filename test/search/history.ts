@@ -6,7 +6,7 @@ export const EXCEPTIONS = {
   destroyed:
     'The run destroyed every disk that had the write, and not by an orderly stop beside a pod that could have taken it.',
   outvoted:
-    'The run rolled a copy back or destroyed several, so a quorum can lack the write. It still has to be there in the end.',
+    'The run rolled a copy back, destroyed several or left all unused, so a quorum can lack the write. It still has to be there in the end.',
   amnesia:
     'The run destroyed all disks or rolled half of them back, or an operator gave members up. A new history begins at the next rest.',
   blind:

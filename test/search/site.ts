@@ -95,6 +95,7 @@ export class Site {
       this.rewire()
     }
     pods.onOpened = (pod) => {
+      if (plan.setting.hasIds === true) this.#noteUnusedVolumes()
       this.#knowing.add(this.#diskOf(pod))
       const isBlind = pods.nowMs - (this.#lastBlindAtMs.get(pod) ?? -Infinity) < FOUNDING_MS
       const number = bootstrapNumberOf(pod.node)
@@ -270,6 +271,15 @@ export class Site {
       )
         this.#lastBlindAtMs.set(pod, pods.nowMs)
     }
+  }
+
+  /** Replicas with ids that have all started without their `dataDir` cannot know of the volumes. Their writes still have to return. */
+  #noteUnusedVolumes(): void {
+    const { pods, ledger } = this
+    const isEmpty = (pod: Pod): boolean => pod.release.isDiskless === true && !this.#knowing.has(memoryOf(pod))
+    if (!pods.all.every((pod) => pod.isGone || isEmpty(pod))) return
+    for (const fate of ledger.fates.values()) fate.outvotedAtMs = Math.min(fate.outvotedAtMs, pods.nowMs)
+    this.forget()
   }
 
   #diskOf(pod: Pod): string {
