@@ -344,6 +344,16 @@ export class Run {
     return disturbances.length === 0 && !hasBlindCluster && !this.#wasDeserted && !isPinned
   }
 
+  /** One of two replicas that has lost its disk votes for leaders only after `leaseMsMax`. Returns whether the operator has waited for that. */
+  async #awaitLeases({ unread }: Audit): Promise<boolean> {
+    const { plan, hasLostData } = this.#site
+    const abstains = ({ machine, node }: Pod): boolean =>
+      machine.run(() => node?.members().some(({ refuses }) => refuses.includes('leader-votes'))) === true
+    const needsLeader = unread.some((map) => plan.maps[map]?.leader === true)
+    if (!hasLostData || !needsLeader || this.#holders.length !== 2 || !this.#holders.some(abstains)) return false
+    return this.#until(() => !this.#holders.some(abstains), MERGE_MS)
+  }
+
   get #hasRestingMember(): boolean {
     const layout = this.#holders[0]?.node?.memberChanges.layout
     return layout?.now.holders.some((holder) => layout.members[holder]?.intent === 'rests') === true
@@ -375,6 +385,7 @@ export class Run {
       audit = await this.#settle()
       if (isShort(audit) && (await this.#merge())) audit = await this.#settle()
     }
+    if (isShort(audit) && (await this.#awaitLeases(audit))) audit = await this.#settle()
     if (returned === undefined && audit.returned !== undefined) site.excuse('merged')
     return { ...audit, returned }
   }
