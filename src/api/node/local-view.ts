@@ -21,6 +21,7 @@ export function viewOf(wiring: Wiring): ReplicaView | undefined {
     dialing: engine.members.dialing,
     announcedForMs: mesh.addresses.announcedForMs(nowMs),
     hasCopied: replica.reconfiguration.hasCopied,
+    hasOnlyCopy: () => replica.reconfiguration.hasOnlyCopy,
     impasse: replica.reconfiguration.impasse,
     refusal: replica.reconfiguration.refusal,
     handover: replica.offers.leftovers.handover,

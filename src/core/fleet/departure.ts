@@ -205,12 +205,13 @@ function gaveUp(facts: Facts): Departed {
 }
 
 /** Whether processes stay that lack keys or a quorum without this one. */
-function isStillNeeded({ view: { layout, index, reached, stopped }, staying, isLate, hadSuccessor }: Facts): boolean {
+function isStillNeeded({ view, staying, isLate, hadSuccessor }: Facts): boolean {
+  const { layout, index, reached, stopped } = view
   const others = layout.now.holders.filter((holder) => holder !== index)
   const areTooFew = others.length < 2 || others.some((other) => !isIn(reached, other) || !staying.includes(other))
   const leavesSomeBehind =
     isLate && layout.fleet?.size === undefined && staying.some((other) => !isIn(stopped & ~reached, other))
-  return (hadSuccessor || leavesSomeBehind) && layout.now.holders.includes(index) && areTooFew
+  return (hadSuccessor || leavesSomeBehind) && layout.now.holders.includes(index) && (areTooFew || view.hasOnlyCopy())
 }
 
 function silenceOf(layout: ReplicaView['layout'], members: readonly number[]): string {

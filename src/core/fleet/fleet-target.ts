@@ -4,7 +4,7 @@
  */
 import { presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { indexOf } from '../model/membership/membership.ts'
-import { hasLonePlace } from '../model/membership/places.ts'
+import { hasOnlyCopy } from '../model/membership/placement.ts'
 import { setTarget, type Outcome, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
 import { ELASTIC } from './elastic-target.ts'
 import { FIXED_SIZE } from './fixed-size-target.ts'
@@ -70,7 +70,7 @@ function withMissed(roster: Roster, holders: readonly number[]): ClusterLayout {
  */
 export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): ClusterLayout {
   const { fleet, now, next } = layout
-  if (fleet === undefined || (next !== undefined && !awaitsLoneHandover(layout))) return layout
+  if (fleet === undefined || (next !== undefined && !awaitsExchange(layout, facts))) return layout
   const definitions = facts.definitions.filter(({ read, write }) => namesReplicas(read) || namesReplicas(write))
   const { isPinned = false, size, ...elastic } = fleet
   if (definitions.length === 0) return isPinned ? { ...layout, fleet: elastic } : layout
@@ -78,16 +78,20 @@ export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): Clus
   const canGrow = (): boolean =>
     findRoleProblem(layout, rolesFor(layout, presentIn(layout), facts), { ...facts, definitions }) === undefined
   const pinned: ClusterLayout = { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
-  if (awaitsLoneHandover(layout) && hasLonePlace(pinned)) return pinned
+  if (awaitsExchange(layout, facts)) return pinned
   const isStarting = now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)
   return next !== undefined || (isStarting && canGrow()) ? layout : pinned
 }
 
-/** Whether the only holder stops beside one newcomer, as in the deploy of a single process. */
-function awaitsLoneHandover(layout: ClusterLayout): boolean {
-  const { now, members, jointSince } = layout
-  const stops = now.holders.length === 1 && now.holders.every((holder) => members[holder]?.intent === 'stops')
-  return stops && jointSince === undefined && presentIn(layout).length === 2
+/**
+ * Whether a holder with an only copy stops beside a newcomer, as in the deploy of one or two processes. Several newcomers that are
+ * already copying belong to the start of a larger fleet.
+ */
+function awaitsExchange(layout: ClusterLayout, { definitions }: RequestFacts): boolean {
+  const { now, next, members, jointSince } = layout
+  const newcomers = presentIn(layout).length - now.holders.length
+  if (jointSince !== undefined || newcomers === 0 || (newcomers > 1 && next !== undefined)) return false
+  return now.holders.some((holder) => members[holder]?.intent === 'stops' && hasOnlyCopy(holder, definitions, layout))
 }
 
 /** The stopping members that may close with their keys: all if none stays, and else one that the others can do without. */

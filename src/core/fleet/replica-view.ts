@@ -19,6 +19,8 @@ export interface ReplicaView {
   readonly announcedForMs: number
   /** Whether it has done its part of the current step of a move. */
   readonly hasCopied: boolean
+  /** Whether it is the only replica of some keys. */
+  readonly hasOnlyCopy: () => boolean
   /** Why the members cannot be changed; empty if there is no known reason. */
   readonly impasse: string
   /** Why a member cannot store the keys of the current move; empty if there is no known reason. */

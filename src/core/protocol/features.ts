@@ -17,6 +17,7 @@ export const REVISION: number = Math.max(...Object.values(REVISIONS))
 /** The first release of each capability. */
 const CAPABILITIES = {
   'orderer-handover': '0.6.0',
+  'passed-names': '0.6.0',
   samples: '0.6.0',
 } as const
 

@@ -5,6 +5,8 @@
 import { withPlannedMoves, hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { isIn, MEMBERS_MAX, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
+import { hasOnlyCopy } from '../model/membership/placement.ts'
+import { successorsAmong } from '../model/membership/places.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { ChangeRequest, ChangeResponse } from '../protocol/layout-message.ts'
 import { MovingKeys } from '../recovery/moving-keys.ts'
@@ -15,6 +17,8 @@ import { withoutDebt } from '../model/membership/owed-writes.ts'
 export interface RequestFacts extends RoleFacts {
   /** The initial members that have never been seen. Empty once the cluster has been complete. */
   readonly unseen: MemberSet
+  /** Whether a member may run the previous release. */
+  readonly hasEarlierRelease?: boolean
 }
 
 /** The same layout object if the request is already fulfilled. */
@@ -195,7 +199,7 @@ function checkTarget(layout: ClusterLayout, facts: RequestFacts): Outcome {
   const holders = layout.target.map((id) => indexOf(layout, id)).toSorted((a, b) => a - b)
   if (holders.includes(-1)) return layout
   const next = rolesFor(layout, holders, facts)
-  const unfit = findRoleProblem(layout, next, facts)
+  const unfit = findRoleProblem(mayPassNames(layout, holders, facts) ? layout : withoutSize(layout), next, facts)
   if (unfit !== undefined) return refused(unfit)
   const lost = layout.now.holders.filter((member) => {
     return !holders.includes(member) && !isIn(facts.reached, member) && layout.members[member]?.isGivenUp !== true
@@ -209,6 +213,22 @@ function checkTarget(layout: ClusterLayout, facts: RequestFacts): Outcome {
   const advice =
     lost.length === 1 ? 'Start it, or give up what only it has' : 'Start them, or give up what only they have'
   return refused(`${why}, since ${ids} cannot be reached. ${advice} with quorate recover`)
+}
+
+/**
+ * Whether a move may give successors the names that quorums use. The previous release does not follow that: its members undo the move,
+ * and its clients fail meanwhile. So the move is only made where a replacement of the process would lose keys.
+ */
+function mayPassNames(layout: ClusterLayout, holders: readonly number[], facts: RequestFacts): boolean {
+  const going = [...successorsAmong(holders, layout).keys()]
+  return facts.hasEarlierRelease !== true && going.some((holder) => hasOnlyCopy(holder, facts.definitions, layout))
+}
+
+/** Without a size, every member keeps its name. */
+function withoutSize(layout: ClusterLayout): ClusterLayout {
+  if (layout.fleet === undefined) return layout
+  const { size: _, ...fleet } = layout.fleet
+  return { ...layout, fleet }
 }
 
 function refused(why: string): Outcome {

@@ -14,6 +14,7 @@ import {
 } from '../model/membership/layout.ts'
 import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
+import { namedAfterMove } from '../model/membership/places.ts'
 import type { Surveyed } from '../protocol/layout-message.ts'
 import { movingKeysOf } from '../recovery/moving-keys.ts'
 import { rolesFor, findRoleProblem, type RoleFacts } from './roles.ts'
@@ -133,7 +134,8 @@ function advance(layout: ClusterLayout, next: Roles, { definitions, reached, rep
   const away = layout.now.holders.filter((member) => !isIn(reached, member))
   const isLoss = away.some((member) => layout.members[member]?.sync !== 'done')
   const lossIn = isLoss ? layout.number + 1 : (layout.lossIn ?? 0)
-  return { ...rest, ...(isPending && { copies }), ...(away.length > 0 && { lossIn }), now: next }
+  const members = namedAfterMove(layout, next.holders)
+  return { ...rest, ...(isPending && { copies }), ...(away.length > 0 && { lossIn }), members, now: next }
 }
 
 function withoutMove(layout: ClusterLayout): ClusterLayout {

@@ -3,6 +3,7 @@ import { QuorateError } from '../base/errors.ts'
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
 import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import { hasChosenCopies, placementOf, settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
+import { successorsAmong } from '../model/membership/places.ts'
 import { proveQuorums } from '../model/membership/prove-quorums.ts'
 import { voterCount } from '../model/membership/voters.ts'
 import { isCount } from '../model/options/copies.ts'
@@ -42,16 +43,18 @@ function raisedCopies(layout: ClusterLayout, holders: readonly number[], { defin
 
 /**
  * Prefers the zones with the fewest voters, then the current voters, which keep their positions since quorums may name
- * them.
+ * them. For that reason a position also passes to a successor with the name.
  */
 function votersAmong(holders: readonly number[], layout: ClusterLayout, { definitions, reached }: RoleFacts): number[] {
   const { members, now } = layout
   const named = definitions.filter((definition) => definition.leader !== true && staysOnVoters(definition, layout))
   // With two members both vote, so that keyspaces with a leader have two copies.
   const size = Math.min(holders.length, Math.max(2, voterCount(holders.length), ...named.map(({ n }) => n)))
+  const successors = named.length > 0 ? successorsAmong(holders, layout) : undefined
+  const voters = now.voters.map((voter) => successors?.get(voter) ?? voter)
   const chosen: number[] = []
   const costOf = (member: number): readonly number[] => {
-    const isNew = !now.voters.includes(member)
+    const isNew = !voters.includes(member)
     const isAway = !isIn(reached, member)
     const inZone = chosen.filter((other) => members[other]?.zone === members[member]?.zone).length
     return [Number(isNew && (isAway || named.length > 0)), inZone, Number(isNew), Number(isAway)]
@@ -60,8 +63,8 @@ function votersAmong(holders: readonly number[], layout: ClusterLayout, { defini
     const free = holders.filter((member) => !chosen.includes(member))
     chosen.push(free.reduce((best, member) => (isLess(costOf(member), costOf(best)) ? member : best)))
   }
-  const others = chosen.filter((member) => !now.voters.slice(0, size).includes(member))
-  return chosen.map((_, at) => (chosen.includes(now.voters[at] ?? -1) ? now.voters[at] : others.shift()) as number)
+  const others = chosen.filter((member) => !voters.slice(0, size).includes(member))
+  return chosen.map((_, at) => (chosen.includes(voters[at] ?? -1) ? voters[at] : others.shift()) as number)
 }
 
 function isLess(one: readonly number[], other: readonly number[]): boolean {
@@ -106,7 +109,8 @@ export function findRoleProblem(
 
 /** The sizes of the quorums of a keyspace, as a text to compare. */
 function sizesOf(definition: KeyspaceDefinition, layout: ClusterLayout, roles: Roles): string {
-  const { reads, writes } = quorumsOn(placementOf(definition, settledIn(layout, roles)).listAt(0), definition, layout)
+  const settled = settledIn(layout, roles)
+  const { reads, writes } = quorumsOn(placementOf(definition, settled).listAt(0), definition, settled)
   return [reads, writes].map((quorums) => quorums.map(({ required }) => required).toSorted((a, b) => a - b)).join(' ')
 }
 

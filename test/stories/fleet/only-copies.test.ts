@@ -73,3 +73,52 @@ test.for([
     }
   }),
 )
+
+test.for([
+  ['three with a size', 'abc', { size: 3 }, '2 of (a, b, c)'],
+  ['three without a size', 'abc', {}, 'a and (b or c)'],
+  ['four with a size', 'abcd', { size: 4 }, '2 of (a, b, c)'],
+  ['two with a size', 'ab', { size: 2 }, 'a and b'],
+  ['two without a size', 'ab', {}, 'a and b'],
+] as const)('single copies beside quorums that name replicas, %s: outlast a deploy', ([, first, settings, write]) =>
+  inRack({ ...settings, isInMemory: true }, async (rack) => {
+    const n = Math.max(3, first.length)
+    const ordersOn = (name: string) => rack.node(name).map('orders', { write, ...(n > 3 && { n }) })
+    const countsOn = (name: string) =>
+      rack.node(name).map<number>('counts', { mode: 'cp', phase2: write, ...(n > 3 && { n }) })
+    await settledFleet(rack, first)
+    const entries = KEYS.map((key) => [key, 1] as const)
+    await rack.node('a').map('drafts', { n: 1 }).setMany(entries)
+    await ordersOn('a').setMany(entries)
+    await countsOn('a').set('calls', 0)
+    await sleep(5_000)
+    let [calls, next, caller] = [0, 'f', 'b']
+    for (const old of first) {
+      const { id } = rack.node(old)
+      const exchanged = Promise.all([rack.stop(old), sleep(1_000, next).then((name) => rack.fleet(name))])
+      while (rack.isOpen(old)) {
+        await ordersOn(caller).set('last', calls)
+        expect(await ordersOn(caller).get('last', { level: write })).toBe(calls)
+        expect(await countsOn(caller).update('calls', (count = 0) => count + 1)).toBe(++calls)
+        await sleep(10)
+      }
+      const [{ error }] = await exchanged
+      expect([error, rack.node(next).id]).toEqual([undefined, id])
+      expect(await keysIn(rack.node(next), 'drafts')).toEqual(KEYS)
+      expect(rack.copiesOn(next, 'orders')).toBe(KEYS.length)
+      caller = next
+      next = old
+      await sleep(5_000)
+    }
+  }),
+)
+
+test('quorums name its zone, and its successor is in another: its stop reports that its data is needed', () =>
+  inRack({ size: 3 }, async (rack) => {
+    await Promise.all([rack.fleet('ab', { zone: 'east' }), rack.fleet('c', { zone: 'west' })])
+    await rack.node('a').map('orders', { write: '1 of @east and 1 of @west' }).set('first', 1)
+    await rack.node('a').map('drafts', { n: 1 }).set('first', 1)
+    await rack.fleet('d', { zone: 'east' })
+    const { error } = await rack.stop('c')
+    expect(error?.message).toContain('the quorums of keyspace orders')
+  }))

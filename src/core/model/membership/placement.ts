@@ -8,7 +8,7 @@
  *
  * In the middle of a move a key has two lists, and calls need their quorum in each.
  */
-import { hasLonePlace, withPlaces } from './places.ts'
+import { namedAfterMove } from './places.ts'
 import { hashString } from '../../base/hash.ts'
 import { isIn, setOf, type MemberSet } from './member-set.ts'
 import { withCopies } from '../options/copies.ts'
@@ -136,8 +136,20 @@ export class Placements {
 /** A cluster in which these roles are the only ones. */
 export function settledIn(layout: ClusterLayout, now: Roles): Pick<Membership, 'layout' | 'members'> {
   const { next: _, jointSince: __, ...rest } = layout
-  const settled = hasLonePlace(layout) ? withPlaces({ ...rest, now }) : { ...rest, now }
-  return { layout: settled, members: settled.members }
+  const members = namedAfterMove(layout, now.holders)
+  return { layout: { ...rest, members, now }, members }
+}
+
+/** Whether a holder is the only replica of some keys. No successor could recover those from the others. */
+export function hasOnlyCopy(
+  holder: number,
+  definitions: readonly KeyspaceDefinition[],
+  layout: ClusterLayout,
+): boolean {
+  const settled = settledIn(layout, layout.now)
+  return definitions.some((definition) =>
+    placementOf(definition, settled).distinct.some(({ replicas }) => replicas.length === 1 && replicas[0] === holder),
+  )
 }
 
 export class Placement {

@@ -28,12 +28,23 @@ export function nameFor({ members }: ClusterLayout, id: string): string {
   return publicName(members.find((member) => member.id === id) ?? { id })
 }
 
-/**
- * Whether a fleet has one place, and one holder in it. Every quorum is then that holder, so the place can pass in a move even if quorums
- * name it. There is no other replica from which a successor could recover.
- */
-export function hasLonePlace({ fleet, now, members }: ClusterLayout): boolean {
-  return fleet?.size === 1 && now.holders.every((holder) => publicName(members[holder] as Member) === LETTERS[0])
+/** The successor of each holder that a fleet with a size exchanges, if it moves to these holders. */
+export function successorsAmong(holders: readonly number[], layout: ClusterLayout): ReadonlyMap<number, number> {
+  const { fleet, now, members } = layout
+  if (fleet?.size === undefined) return new Map()
+  const places = placesOf(fleet.size)
+  const hasPlace = (member: number): number => Number(places.includes(publicName(members[member] as Member)))
+  const going = now.holders.filter((holder) => !holders.includes(holder)).toSorted((a, b) => hasPlace(b) - hasPlace(a))
+  const coming = holders.filter((holder) => !now.holders.includes(holder)).toSorted((a, b) => hasPlace(a) - hasPlace(b))
+  return new Map(going.slice(0, coming.length).map((holder, at) => [holder, coming[at] as number]))
+}
+
+/** The members after a move to these holders. Each successor has exchanged names with its predecessor. */
+export function namedAfterMove(layout: ClusterLayout, holders: readonly number[]): readonly Member[] {
+  return [...successorsAmong(holders, layout)].reduce((members, [from, to]) => {
+    const [going, coming] = [members[from] as Member, members[to] as Member]
+    return members.with(from, { ...going, place: publicName(coming) }).with(to, { ...coming, place: publicName(going) })
+  }, layout.members)
 }
 
 /** The ids that a new member can take, in order. */

@@ -15,7 +15,7 @@ import type { ClusterLayout, Member } from './layout.ts'
 import type { Membership } from './membership.ts'
 import { inEffect, placementOf, settledIn, type PreferenceList } from './placement.ts'
 import { meets, type Expression } from '../quorum/expression.ts'
-import { hasLonePlace, placesOf, publicName } from './places.ts'
+import { namedAfterMove, publicName } from './places.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
@@ -163,9 +163,12 @@ function holdsOn({ read, write }: QuorumPair, layout: Layout): boolean {
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */
 export function layoutOf(list: PreferenceList, cluster: Cluster | ClusterLayout, zone: string): Layout {
-  // During the move of a lone place, its name stands for the holder in one list and for the successor in the other.
-  const isLone = list.replicas.length === 1 && hasLonePlace('layout' in cluster ? cluster.layout : cluster)
-  const replicas = isLone ? placesOf(1) : list.replicas.map((replica) => publicName(cluster.members[replica] as Member))
+  const layout = 'layout' in cluster ? cluster.layout : cluster
+  // During a move, a name stands for its holder in the old list and for the successor in the new one.
+  const { holders } = layout.next ?? layout.now
+  const isNew = list.replicas.every((replica) => holders.includes(replica))
+  const members = isNew ? namedAfterMove(layout, holders) : layout.members
+  const replicas = list.replicas.map((replica) => publicName(members[replica] as Member))
   return { replicas, zones: list.zones, zone }
 }
 

@@ -92,6 +92,7 @@ export function viewOf(given: Seen): ReplicaView {
     dialing: reached,
     announcedForMs: Infinity,
     hasCopied: false,
+    hasOnlyCopy: () => false,
     impasse: '',
     refusal: '',
     handover: undefined,
