@@ -123,7 +123,11 @@ export class Batcher {
   }
 
   #takes(call: Call, now: Now): call is BatchCall {
-    if (call.kind === 'get') return call.mayBePartial !== true && call.ordererZone === undefined
+    if (call.kind === 'get') {
+      const { keyspace, key, refuser, mayBePartial, ordererZone } = call
+      const asksUsual = refuser === undefined || refuser === this.#host.peers.names[ordererOf(keyspace.listOf(key))]
+      return asksUsual && mayBePartial !== true && ordererZone === undefined
+    }
     if (call.kind === 'register-get') return !call.stale
     if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES
     if (call.kind !== 'put' || call.operation !== undefined) return false

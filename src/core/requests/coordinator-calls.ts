@@ -39,6 +39,11 @@ export interface GetCall extends KeyCall {
   readonly viaCoordinatingReplica?: boolean | undefined
   /** For the read of an update, as in `PutCall`. */
   readonly ordererZone?: string | undefined
+  /**
+   * The name of a replica that has refused a write for versions that it had not read. The read waits for that replica too, which the
+   * quorum may not include: an orderer with a full disk still answers reads, while the next replica takes the writes.
+   */
+  readonly refuser?: string | undefined
   /** For the read before a write: without a quorum, or after half of the timeout, the answers so far are the result. */
   readonly mayBePartial?: boolean | undefined
   /** For the read behind a bound: its repair blocks only while a write quorum can be reached. */

@@ -272,3 +272,15 @@ test('a connection is reset, and the new one hangs: updates with a short timeout
     const carts = rack.node('a').map<string[]>('carts')
     expect(await forAll((key) => carts.update(key, (cart = []) => cart, { timeoutMs: 60 }))).toEqual(ALL_MILK)
   }))
+
+test.for([1, 2])('updates with r: 1 and w: %i, while one disk is full: read what the next replica has ordered', (w) =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await forAll((key) => add(rack.node('a'), key, 'milk', { r: 1, w }))
+    await sleep(1_000)
+    rack.machine('c').disk.isFull = true
+    for (const name of 'abc') await forAll((key) => add(rack.node(name), key, name, { r: 1, w }))
+    const carts = await forAll((key) => rack.node('a').map('carts').get(key, { r: 3, repair: 'off' }))
+    expect(carts).toEqual(KEYS.map(() => ['milk', 'a', 'b', 'c']))
+  }),
+)
