@@ -30,7 +30,7 @@ export function fewCopies(definitions: readonly KeyspaceDefinition[], { now }: C
 }
 
 /** The warnings of a cluster that follow from its layout, and from the ids of the members that cannot be reached. */
-export function fleetWarnings(
+export function memberWarnings(
   layout: ClusterLayout,
   unreached: readonly string[],
   definitions: readonly KeyspaceDefinition[],

@@ -18,7 +18,7 @@ import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import type { Reachability } from '../../core/protocol/notice.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
-import { fewCopies, fleetWarnings } from './few-copies.ts'
+import { fewCopies, memberWarnings } from './few-copies.ts'
 import type { GroupHealth, Health, KeyspaceHealth } from './health.ts'
 import { MarginGauge } from './margins.ts'
 import { placementWarnings } from './placement-warnings.ts'
@@ -180,7 +180,7 @@ export class StoreMonitor {
           layout,
         ),
         ...this.#placementWarnings([...definitions.values()]),
-        ...fleetWarnings(layout, unreached, known),
+        ...memberWarnings(layout, unreached, known),
         ...lacking.map(({ message }) => message),
       ],
       keyspaces: counted,

@@ -1,7 +1,7 @@
 /** `quorate status`: the reachability and latency of the replicas, from this process. */
 import type { Client } from '../../api/node/client.ts'
 import { environment, secretIn } from '../../api/service/environment.ts'
-import { fewCopies, fleetWarnings, lackingQuorums, RIVAL_WARNING } from '../../api/status/few-copies.ts'
+import { fewCopies, memberWarnings, lackingQuorums, RIVAL_WARNING } from '../../api/status/few-copies.ts'
 import { placementWarnings } from '../../api/status/placement-warnings.ts'
 import type { ReplicaStatus } from '../../api/status/store-monitor.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
@@ -146,7 +146,7 @@ function copiesWarnings(client: Client, keyspaces: readonly KeyspaceDefinition[]
   const counted = keyspaces.map((definition) => inEffect(definition, layout))
   const placement = keyspaces.flatMap((definition) => placementWarnings(definition, layout))
   return [
-    ...fleetWarnings(layout, unreached, keyspaces),
+    ...memberWarnings(layout, unreached, keyspaces),
     ...lackingQuorums(layout, unreached, keyspaces),
     ...fewCopies(counted, layout),
     ...placement,
