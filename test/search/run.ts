@@ -345,13 +345,18 @@ export class Run {
   }
 
   /** One of two replicas that has lost its disk votes for leaders only after `leaseMsMax`. Returns whether the operator has waited for that. */
-  async #awaitLeases({ unread }: Audit): Promise<boolean> {
+  async #awaitLeases(audit: Audit): Promise<boolean> {
     const { plan, hasLostData } = this.#site
     const abstains = ({ machine, node }: Pod): boolean =>
       machine.run(() => node?.members().some(({ refuses }) => refuses.includes('leader-votes'))) === true
-    const needsLeader = unread.some((map) => plan.maps[map]?.leader === true)
+    const needsLeader = this.#lacksOnly(audit, (map) => plan.maps[map]?.leader === true)
     if (!hasLostData || !needsLeader || this.#holders.length !== 2 || !this.#holders.some(abstains)) return false
     return this.#until(() => !this.#holders.some(abstains), MERGE_MS)
+  }
+
+  /** Whether such a map is unread, and a wait for it would hide no finding in another map. */
+  #lacksOnly({ unread }: Audit, isAwaited: (map: string) => boolean): boolean {
+    return unread.some(isAwaited) && unread.every((map) => isAwaited(map) || this.#mayStayUnread(map))
   }
 
   get #hasRestingMember(): boolean {
@@ -370,7 +375,7 @@ export class Run {
       this.#managesAlone &&
       audit.missing.length === 0 &&
       audit.returned === undefined &&
-      audit.unread.some(needsAll) &&
+      this.#lacksOnly(audit, needsAll) &&
       this.#hasRestingMember
     ) {
       await this.#until(() => !this.#hasRestingMember, STUCK_MS)

@@ -178,7 +178,11 @@ test('a lost zone of one member returns with two: its CP quorums do not choose t
     expect(await seatsOn('e').get('second')).toBe('d')
     rack.cutOff('d')
     const claims = await Promise.allSettled(['d', 'e'].map((name) => seatsOn(name).setIfAbsent('third', name)))
-    expect(claims.filter(({ status }) => status === 'fulfilled').length).toBeLessThan(2)
+    expect(claims.map(({ status }) => status)).toEqual(['rejected', 'rejected'])
+    rack.heal()
+    await sleep(10_000)
+    await seatsOn('d').set('third', 'agreed')
+    expect(await seatsOn('e').get('third')).toBe('agreed')
   }))
 
 test('members are lost during a change to quorums that name them: the map can be changed again', () =>
