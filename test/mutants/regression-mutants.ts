@@ -36,7 +36,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'only-copy-rests',
     file: 'core/fleet/fixed-size-target.ts',
-    before: '&& !hasOnlyCopy(roster, member)',
+    before: '&& !hasOnlyCopy(member, roster.facts.definitions, roster.layout)',
     after: '',
     breaks: 'a member with the only copy of a key waits for a spare',
     tests: ['stories/fleet/only-copies.test.ts'],

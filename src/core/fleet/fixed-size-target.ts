@@ -1,6 +1,7 @@
 /** The target of a fleet with a `size`. Such a fleet never shrinks, so a member is only ever exchanged for a spare. */
 import { hasOnlyCopy } from '../model/membership/placement.ts'
-import type { TargetRules } from './roster.ts'
+import { hasPlace } from '../model/membership/places.ts'
+import type { Roster, TargetRules } from './roster.ts'
 
 export const FIXED_SIZE: TargetRules = {
   holders: (roster) => {
@@ -12,7 +13,7 @@ export const FIXED_SIZE: TargetRules = {
     const returning = now.holders.filter(
       (member) => roster.at(member).isLeaving === true && roster.at(member).intent !== undefined,
     )
-    const kept = [...roster.fit, ...byUse, ...returning]
+    const kept = [...withSurplusLast(roster), ...byUse, ...returning]
     // A member stays after all if its successor has gone.
     const unreplaced = roster.displaced.slice(0, Math.max(0, target.length - kept.length))
     return [...kept, ...unreplaced].slice(0, fleet?.size)
@@ -21,4 +22,13 @@ export const FIXED_SIZE: TargetRules = {
   // for as long as it has time, since its disk may end with its process.
   canSpare: (roster, member) =>
     roster.othersServe(member) && !hasOnlyCopy(member, roster.facts.definitions, roster.layout),
+}
+
+/** After the size was lowered, the holders without a place go first, since quorums may name the others. */
+function withSurplusLast(roster: Roster): readonly number[] {
+  const { layout, fit } = roster
+  const wanted = layout.now.holders.filter((holder) => roster.isWanted(holder))
+  const ranked = wanted.toSorted((a, b) => Number(hasPlace(layout, b)) - Number(hasPlace(layout, a)))
+  const surplus = new Set(ranked.slice(layout.fleet?.size))
+  return fit.toSorted((a, b) => Number(surplus.has(a)) - Number(surplus.has(b)))
 }

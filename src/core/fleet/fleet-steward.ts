@@ -249,13 +249,14 @@ export class FleetSteward implements Steward {
   /** The settings of the process that has started last count. */
   #fleet(): FleetState | undefined {
     const { settings, rivals } = this.#inputs.presence()
-    const { fleet, now } = this.#layout
+    const { fleet, now, jointSince } = this.#layout
     const { definitions, voter, options } = this.#config
     if (settings === undefined) return fleet
     if (fleet === undefined) return { createdAt: Math.floor(this.#now.wallMs), ...settings }
     const { size, service, isPinned = false, ...rest } = fleet
     this.#hasSettings ||= (isPinned ? undefined : size) === settings.size && service === settings.service
-    if (!this.#hasSettings) return { ...rest, ...settings }
+    // The names in joint quorums follow from the size (places.ts).
+    if (!this.#hasSettings && jointSince === undefined) return { ...rest, ...settings }
     if (fleet.claim !== undefined && this.#unrivalledMs >= CLAIM_BEATS * options.heartbeatMs) {
       const { claim: _, ...unclaimed } = fleet
       return unclaimed

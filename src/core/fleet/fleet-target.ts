@@ -3,6 +3,7 @@
  * has been away. Members leave by intent or by time, never because they cannot be reached at one moment.
  */
 import { presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import { isIn } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { hasOnlyCopy } from '../model/membership/placement.ts'
 import { setTarget, type Outcome, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
@@ -69,27 +70,33 @@ function withMissed(roster: Roster, holders: readonly number[]): ClusterLayout {
  * two may still be starting, and grows for as long as it can. Returns the same layout object if nothing has to change.
  */
 export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): ClusterLayout {
-  const { fleet, now, next } = layout
-  if (fleet === undefined || (next !== undefined && !awaitsExchange(layout, facts))) return layout
+  const { fleet, now, next, members } = layout
+  if (fleet === undefined) return layout
   const definitions = facts.definitions.filter(({ read, write }) => namesReplicas(read) || namesReplicas(write))
   const { isPinned = false, size, ...elastic } = fleet
-  if (definitions.length === 0) return isPinned ? { ...layout, fleet: elastic } : layout
+  if (definitions.length === 0) return isPinned && next === undefined ? { ...layout, fleet: elastic } : layout
   if (size !== undefined) return layout
-  const canGrow = (): boolean =>
-    findRoleProblem(layout, rolesFor(layout, presentIn(layout), facts), { ...facts, definitions }) === undefined
+  const fits = (holders: readonly number[]): boolean =>
+    findRoleProblem(layout, rolesFor(layout, holders, facts), { ...facts, definitions }) === undefined
   const pinned: ClusterLayout = { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
-  if (awaitsExchange(layout, facts)) return pinned
+  const staying = presentIn(layout).filter((at) => members[at]?.intent === undefined && members[at]?.isLeaving !== true)
+  if (awaitsExchange(layout, staying, facts) && !fits(staying)) return pinned
   const isStarting = now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)
-  return next !== undefined || (isStarting && canGrow()) ? layout : pinned
+  const grown = presentIn(layout).filter((at) => now.holders.includes(at) || staying.includes(at))
+  return next !== undefined || (isStarting && fits(grown)) ? layout : pinned
 }
 
 /**
  * Whether a holder with an only copy stops beside a newcomer, as in the deploy of one or two processes. Several newcomers that are
  * already copying belong to the start of a larger fleet.
  */
-function awaitsExchange(layout: ClusterLayout, { definitions }: RequestFacts): boolean {
+function awaitsExchange(
+  layout: ClusterLayout,
+  staying: readonly number[],
+  { definitions, reached }: RequestFacts,
+): boolean {
   const { now, next, members, jointSince } = layout
-  const newcomers = presentIn(layout).length - now.holders.length
+  const newcomers = staying.filter((member) => !now.holders.includes(member) && isIn(reached, member)).length
   if (jointSince !== undefined || newcomers === 0 || (newcomers > 1 && next !== undefined)) return false
   return now.holders.some((holder) => members[holder]?.intent === 'stops' && hasOnlyCopy(holder, definitions, layout))
 }

@@ -220,7 +220,9 @@ function checkTarget(layout: ClusterLayout, facts: RequestFacts): Outcome {
  * and its clients fail meanwhile. So the move is only made where a replacement of the process would lose keys.
  */
 function mayPassNames(layout: ClusterLayout, holders: readonly number[], facts: RequestFacts): boolean {
-  const going = [...successorsAmong(holders, layout).keys()]
+  const going = [...successorsAmong(holders, layout).keys()].filter(
+    (holder) => isIn(facts.reached, holder) || layout.members[holder]?.intent === 'stops',
+  )
   return facts.hasEarlierRelease !== true && going.some((holder) => hasOnlyCopy(holder, facts.definitions, layout))
 }
 

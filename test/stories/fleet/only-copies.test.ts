@@ -122,3 +122,63 @@ test('quorums name its zone, and its successor is in another: its stop reports t
     const { error } = await rack.stop('c')
     expect(error?.message).toContain('the quorums of keyspace orders')
   }))
+
+/** Fills a map with single copies and one that names a, b and c, and replaces the processes with these names. Returns who has each name. */
+async function afterHandovers(rack: Rack, first: string, names: string): Promise<(name: string) => string> {
+  const running = new Set(first)
+  const machineOf = (name: string): string => [...running].find((one) => rack.node(one).id === name) ?? name
+  await settledFleet(rack, first)
+  await rack
+    .node('a')
+    .map('drafts', { n: 1 })
+    .setMany(KEYS.map((key) => [key, 1] as const))
+  await rack.node('a').map('orders', { n: first.length, write: '2 of (a, b, c)' }).set('first', 1)
+  let next = 'f'
+  for (const name of names) {
+    const old = machineOf(name)
+    await rack.fleet(next)
+    await rack.stop(old)
+    running.add(next).delete(old)
+    next = old
+    await sleep(5_000)
+  }
+  return machineOf
+}
+
+test('names have passed to other ids, and two members are given up: new processes get the vacant names', () =>
+  inRack({ size: 3, isInMemory: true, leaseMsMax: 2_000 }, async (rack) => {
+    const machineOf = await afterHandovers(rack, 'abc', 'ab')
+    const { memberChanges } = rack.node(machineOf('b'))
+    rack.crash(machineOf('a') + machineOf('c'))
+    await sleep(5_000)
+    await memberChanges.recover({}, memberChanges.unreached)
+    await settledFleet(rack, 'de')
+    expect([rack.node('d').id, rack.node('e').id].toSorted()).toEqual(['a', 'c'])
+  }))
+
+test('a name has passed to the id d, and the size is raised: the fourth member is named d', () =>
+  inRack({ size: 3, isInMemory: true }, async (rack) => {
+    await afterHandovers(rack, 'abc', 'a')
+    await rack.fleet('e', { size: 4 })
+    await sleep(30_000)
+    expect(rack.node('e').id).toBe('d')
+  }))
+
+test('a name has passed to another id, and the size is lowered: the named members keep their keys', () =>
+  inRack({ size: 4, isInMemory: true }, async (rack) => {
+    const machineOf = await afterHandovers(rack, 'abcd', 'a')
+    await rack.fleet('e', { size: 3 })
+    await sleep(30_000)
+    expect(rack.copiesOn(['a', 'b', 'c'].map(machineOf).join(''), 'drafts')).toBe(KEYS.length)
+  }))
+
+test('one of two that no quorum names hands its single copies over: the fleet can still grow', () =>
+  inRack({ isInMemory: true }, async (rack) => {
+    await rack.fleet('a')
+    await settledFleet(rack, 'b')
+    await rack.node('a').map('drafts', { n: 1 }).set('first', 1)
+    await rack.node('a').map('orders', { n: 3, write: 'all of (a)' }).set('first', 1)
+    await Promise.all([rack.stop('b'), rack.fleet('c')])
+    await settledFleet(rack, 'd')
+    expect(rack.node('a').memberChanges.layout.now.holders).toHaveLength(3)
+  }))

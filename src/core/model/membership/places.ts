@@ -28,23 +28,36 @@ export function nameFor({ members }: ClusterLayout, id: string): string {
   return publicName(members.find((member) => member.id === id) ?? { id })
 }
 
+/** Whether the name of a member is one of the places of its fleet. */
+export function hasPlace({ fleet, members }: ClusterLayout, member: number): boolean {
+  return placesOf(fleet?.size ?? 0).includes(publicName(members[member] as Member))
+}
+
 /** The successor of each holder that a fleet with a size exchanges, if it moves to these holders. */
 export function successorsAmong(holders: readonly number[], layout: ClusterLayout): ReadonlyMap<number, number> {
-  const { fleet, now, members } = layout
+  const { fleet, now } = layout
   if (fleet?.size === undefined) return new Map()
-  const places = placesOf(fleet.size)
-  const hasPlace = (member: number): number => Number(places.includes(publicName(members[member] as Member)))
-  const going = now.holders.filter((holder) => !holders.includes(holder)).toSorted((a, b) => hasPlace(b) - hasPlace(a))
-  const coming = holders.filter((holder) => !now.holders.includes(holder)).toSorted((a, b) => hasPlace(a) - hasPlace(b))
+  const placesLast = (a: number, b: number): number => Number(hasPlace(layout, a)) - Number(hasPlace(layout, b))
+  const going = now.holders.filter((holder) => !holders.includes(holder)).toSorted((a, b) => placesLast(b, a))
+  const coming = holders.filter((holder) => !now.holders.includes(holder)).toSorted(placesLast)
   return new Map(going.slice(0, coming.length).map((holder, at) => [holder, coming[at] as number]))
 }
 
-/** The members after a move to these holders. Each successor has exchanged names with its predecessor. */
+/**
+ * The members after a move to these holders. Each successor has exchanged names with its predecessor, and further newcomers have
+ * the vacant places. Holders that stay keep their names, which quorums may use.
+ */
 export function namedAfterMove(layout: ClusterLayout, holders: readonly number[]): readonly Member[] {
-  return [...successorsAmong(holders, layout)].reduce((members, [from, to]) => {
+  const newcomers = new Set(holders.filter((holder) => !layout.now.holders.includes(holder)))
+  if (newcomers.size === 0) return layout.members
+  const members = [...layout.members]
+  for (const [from, to] of successorsAmong(holders, layout)) {
     const [going, coming] = [members[from] as Member, members[to] as Member]
-    return members.with(from, { ...going, place: publicName(coming) }).with(to, { ...coming, place: publicName(going) })
-  }, layout.members)
+    members[from] = { ...going, place: publicName(coming) }
+    members[to] = { ...coming, place: publicName(going) }
+    newcomers.delete(to)
+  }
+  return withPlaces({ ...layout, members, now: { ...layout.now, holders } }, [...newcomers]).members
 }
 
 /** The ids that a new member can take, in order. */
@@ -54,13 +67,13 @@ export function freeIds(layout: ClusterLayout): readonly string[] {
   return IDS.filter((id) => !taken.has(id))
 }
 
-/** Gives each vacant place to a holder that has none. A predecessor that is still a member gets its name in exchange. */
-export function withPlaces(layout: ClusterLayout): ClusterLayout {
+/** Gives each vacant place to one of these holders that has none. A predecessor that is still a member gets its name in exchange. */
+export function withPlaces(layout: ClusterLayout, holders: readonly number[] = layout.now.holders): ClusterLayout {
   const places = placesOf(layout.fleet?.size ?? 0)
   const members = [...layout.members]
   const nameAt = (member: number): string => publicName(members[member] as Member)
   const vacant = places.filter((place) => !layout.now.holders.some((holder) => nameAt(holder) === place))
-  const homeless = layout.now.holders.filter((holder) => !places.includes(nameAt(holder))).slice(0, vacant.length)
+  const homeless = holders.filter((holder) => !hasPlace(layout, holder)).slice(0, vacant.length)
   for (const [at, holder] of homeless.entries()) {
     const predecessor = presentIn(layout).find((member) => nameAt(member) === vacant[at])
     if (predecessor !== undefined) members[predecessor] = { ...(members[predecessor] as Member), place: nameAt(holder) }
