@@ -297,7 +297,7 @@ export class Run {
   /** The open processes that hold keys. */
   get #holders(): readonly Pod[] {
     return this.#open.filter(({ node }) =>
-      node?.memberChanges.layout.now.holders.includes(indexOf(node.membership, node.id)),
+      node?.memberChanges.layout.now.holders.includes(indexOf(node.membership, node.wiring.id)),
     )
   }
 

@@ -311,8 +311,9 @@ export class KeyspaceHandles {
     try {
       return this.#provedRequest(name, options)
     } catch (error) {
-      // The keyspace may have got these quorums before members were lost. The first call finds that out.
-      const earlier = (membership.layout.lossIn ?? 0) > 0 ? withAbsentMembers(options, membership) : undefined
+      // The keyspace may have got these quorums before members were lost, or left a pinned fleet. The first call finds that out.
+      const { lossIn = 0, fleet } = membership.layout
+      const earlier = lossIn > 0 || fleet?.isPinned === true ? withAbsentMembers(options, membership) : undefined
       if (earlier === undefined) throw error
       return { name, ...splitOptions(name, options, earlier.cluster) }
     }

@@ -1,6 +1,7 @@
-/** The target of a fleet with a `size`. Such a fleet never shrinks, so a member is only ever exchanged for a spare. */
+/** The target of a fleet with a `size`. A member is exchanged for a spare. The fleet shrinks only if its size is pinned, to save an only copy. */
 import { hasOnlyCopy } from '../model/membership/placement.ts'
 import { hasPlace } from '../model/membership/places.ts'
+import { mayVacatePlace } from '../reconfiguration/roles.ts'
 import type { Roster, TargetRules } from './roster.ts'
 
 export const FIXED_SIZE: TargetRules = {
@@ -13,7 +14,7 @@ export const FIXED_SIZE: TargetRules = {
     const returning = now.holders.filter(
       (member) => roster.at(member).isLeaving === true && roster.at(member).intent !== undefined,
     )
-    const kept = [...withSurplusLast(roster), ...byUse, ...returning]
+    const kept = [...withSurplusLast(roster), ...byUse, ...returning].filter((member) => !vacatesPlace(roster, member))
     // A member stays after all if its successor has gone.
     const unreplaced = roster.displaced.slice(0, Math.max(0, target.length - kept.length))
     return [...kept, ...unreplaced].slice(0, fleet?.size)
@@ -22,6 +23,15 @@ export const FIXED_SIZE: TargetRules = {
   // for as long as it has time, since its disk may end with its process.
   canSpare: (roster, member) =>
     roster.othersServe(member) && !hasOnlyCopy(member, roster.facts.definitions, roster.layout),
+}
+
+/** A member that lingers may still get a successor, or find that the whole fleet stops. */
+function vacatesPlace(roster: Roster, member: number): boolean {
+  const { layout, facts, fit } = roster
+  const { lingers = false, isLeaving = false } = roster.at(member)
+  const areAllThere = layout.now.holders.every((holder) => roster.is(holder, 'up', 'missed'))
+  const isDue = !lingers && (isLeaving || facts.isCalm) && areAllThere && fit.length > 0
+  return isDue && mayVacatePlace(member, layout, facts)
 }
 
 /** After the size was lowered, the holders without a place go first, since quorums may name the others. */

@@ -80,24 +80,25 @@ export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): Clus
     findRoleProblem(layout, rolesFor(layout, holders, facts), { ...facts, definitions }) === undefined
   const pinned: ClusterLayout = { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
   const staying = presentIn(layout).filter((at) => members[at]?.intent === undefined && members[at]?.isLeaving !== true)
-  if (awaitsExchange(layout, staying, facts) && !fits(staying)) return pinned
+  if (awaitsHandover(layout, staying, facts) && !fits(staying)) return pinned
   const isStarting = now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)
   const grown = presentIn(layout).filter((at) => now.holders.includes(at) || staying.includes(at))
   return next !== undefined || (isStarting && fits(grown)) ? layout : pinned
 }
 
 /**
- * Whether a holder with an only copy stops beside a newcomer, as in the deploy of one or two processes. Several newcomers that are
+ * Whether a holder with an only copy stops beside a process that stays, as in the deploy of one or two. Several newcomers that are
  * already copying belong to the start of a larger fleet.
  */
-function awaitsExchange(
+function awaitsHandover(
   layout: ClusterLayout,
   staying: readonly number[],
   { definitions, reached }: RequestFacts,
 ): boolean {
   const { now, next, members, jointSince } = layout
-  const newcomers = staying.filter((member) => !now.holders.includes(member) && isIn(reached, member)).length
-  if (jointSince !== undefined || newcomers === 0 || (newcomers > 1 && next !== undefined)) return false
+  const heirs = staying.filter((member) => isIn(reached, member))
+  const newcomers = heirs.filter((member) => !now.holders.includes(member)).length
+  if (jointSince !== undefined || heirs.length === 0 || (newcomers > 1 && next !== undefined)) return false
   return now.holders.some((holder) => members[holder]?.intent === 'stops' && hasOnlyCopy(holder, definitions, layout))
 }
 

@@ -17,8 +17,6 @@ import { withoutDebt } from '../model/membership/owed-writes.ts'
 export interface RequestFacts extends RoleFacts {
   /** The initial members that have never been seen. Empty once the cluster has been complete. */
   readonly unseen: MemberSet
-  /** Whether a member may run the previous release. */
-  readonly hasEarlierRelease?: boolean
 }
 
 /** The same layout object if the request is already fulfilled. */

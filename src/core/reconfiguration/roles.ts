@@ -2,13 +2,21 @@
 import { QuorateError } from '../base/errors.ts'
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
 import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
-import { hasChosenCopies, placementOf, settledIn, staysOnVoters, wantedCopies } from '../model/membership/placement.ts'
+import {
+  hasChosenCopies,
+  hasOnlyCopy,
+  placementOf,
+  settledIn,
+  staysOnVoters,
+  wantedCopies,
+} from '../model/membership/placement.ts'
 import { successorsAmong } from '../model/membership/places.ts'
 import { proveQuorums } from '../model/membership/prove-quorums.ts'
 import { voterCount } from '../model/membership/voters.ts'
 import { isCount } from '../model/options/copies.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { isWide, USUAL_COPIES, WIDE_COPIES_MAX } from '../model/options/quorum-options.ts'
+import { isFixed } from '../model/quorum/quorum-text.ts'
 import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
 import { quorumsOn } from '../recovery/recovery-quorum.ts'
 
@@ -16,6 +24,8 @@ export interface RoleFacts {
   readonly definitions: readonly KeyspaceDefinition[]
   /** The members that can be reached, as a set of indexes. */
   readonly reached: MemberSet
+  /** Whether a member may run the previous release. */
+  readonly hasEarlierRelease?: boolean
 }
 
 /** The roles with these members as holders. */
@@ -72,11 +82,8 @@ function isLess(one: readonly number[], other: readonly number[]): boolean {
 }
 
 /** Explains why a keyspace cannot work with these roles; `undefined` if all can. */
-export function findRoleProblem(
-  layout: ClusterLayout,
-  next: Roles,
-  { definitions, reached }: RoleFacts,
-): string | undefined {
+export function findRoleProblem(layout: ClusterLayout, next: Roles, facts: RoleFacts): string | undefined {
+  const { definitions, reached } = facts
   const { length } = next.holders
   if (new Set([...layout.now.voters, ...next.voters]).size > POSITIONS_MAX) {
     return `the voters before and after would be more than ${POSITIONS_MAX}: let more of the present ones stay at first`
@@ -89,6 +96,9 @@ export function findRoleProblem(
     (expected.length <= Math.max(length, USUAL_COPIES) ||
       sizesOf(definition, layout, next) === sizesOf(definition, layout, { ...next, holders: expected }))
   const hasLimit = isWide({ members: layout.members, layout: { ...layout, next } })
+  const vacatesPlace =
+    length < layout.now.holders.length &&
+    layout.now.holders.some((holder) => !next.holders.includes(holder) && mayVacatePlace(holder, layout, facts))
   for (const definition of definitions) {
     const { name } = definition
     const most = Math.max(wantedCopies(definition, layout.now), wantedCopies(definition, next))
@@ -99,12 +109,27 @@ export function findRoleProblem(
     if (n > Math.max(length, USUAL_COPIES) && !mayShrink(definition)) {
       return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`
     }
+    if (vacatesPlace && namesOnlyReplicas(definition)) continue
     // A keyspace that is already unusable does not block the change.
     if (!hasCounts(definition) && !fits(definition, layout, next) && fits(definition, layout, layout.now)) {
       return `the quorums of keyspace ${name} name replicas or zones that would not have all its keys: alter them first`
     }
   }
   return undefined
+}
+
+/**
+ * Whether a holder may leave without a successor although quorums name it. Its only copies may end with its process, and nobody has
+ * chosen the size of a pinned fleet. Those quorums mean all replicas until a newcomer takes the place (`pairsOn`).
+ */
+export function mayVacatePlace(holder: number, layout: ClusterLayout, facts: RoleFacts): boolean {
+  const isDue = layout.fleet?.isPinned === true && layout.members[holder]?.intent === 'stops'
+  return isDue && facts.hasEarlierRelease !== true && hasOnlyCopy(holder, facts.definitions, layout)
+}
+
+/** No other member can stand in for a zone. */
+function namesOnlyReplicas({ read, write }: KeyspaceDefinition): boolean {
+  return [read, write].every((text) => isCount(text) || isFixed(text))
 }
 
 /** The sizes of the quorums of a keyspace, as a text to compare. */

@@ -182,3 +182,51 @@ test('one of two that no quorum names hands its single copies over: the fleet ca
     await settledFleet(rack, 'd')
     expect(rack.node('a').memberChanges.layout.now.holders).toHaveLength(3)
   }))
+
+test.for([
+  ['three in memory', 'abc', { isInMemory: true }, 'a and (b or c)'],
+  ['three on disks', 'abc', {}, '2 of (a, b, c)'],
+  ['two', 'ab', {}, 'all of (a)'],
+] as const)(
+  'a fleet of %s loses a named member by scaling down: keeps all maps, and grows again',
+  ([, first, how, write]) =>
+    inRack(how, async (rack) => {
+      const mapsOn = (name: string) => [
+        rack.node(name).map('drafts', { n: 1 }),
+        rack.node(name).map('orders', { write }),
+        rack.node(name).map('seats', { mode: 'cp', phase2: write }),
+      ]
+      const countOn = async (name: string, count: number): Promise<void> => {
+        for (const map of mapsOn(name)) {
+          const counts = await Promise.all(KEYS.map((key) => map.update(key, (old = 0) => Number(old) + 1)))
+          expect(counts).toEqual(KEYS.map(() => count))
+        }
+      }
+      await settledFleet(rack, first)
+      const [named = '', other = ''] = first
+        .split('')
+        .toSorted((a, b) => rack.node(a).id.localeCompare(rack.node(b).id))
+      await countOn(named, 1)
+      expect((await rack.stop(named)).error).toBeUndefined()
+      await countOn(other, 2)
+      expect(rack.node(other).health().warnings.join()).toContain('need all replicas')
+      await settledFleet(rack, 'd')
+      await countOn('d', 3)
+      expect(rack.node('d').id).toBe('a')
+      expect(rack.node('d').health().warnings.join()).not.toContain('need all replicas')
+    }),
+)
+
+test('quorums name d, which leaves with no successor: a process that has never used the map opens it', () =>
+  inRack({ isInMemory: true }, async (rack) => {
+    for (const name of 'abcd') await settledFleet(rack, name)
+    await rack.stop('a')
+    const write = '2 of (b, c, d)'
+    await rack.node('d').map('drafts', { n: 1 }).set('first', 1)
+    await rack.node('d').map('orders', { write }).set('first', 1)
+    await rack.stop('d')
+    await sleep(5_000)
+    expect(await rack.node('b').map('orders', { write }).get('first')).toBe(1)
+    await settledFleet(rack, 'e')
+    expect(await rack.node('e').map('orders', { write }).get('first')).toBe(1)
+  }))
