@@ -134,8 +134,9 @@ export class Ledger {
   /** The run destroys a disk by calling `destroy`, which may leave an older copy on it. */
   destroy(disk: string, destroy: () => void): void {
     const before = this.places().filter((place) => place.disk === disk)
+    // A process erases its data after a handover.
+    if (before.length === 0) return this.release(disk, destroy)
     destroy()
-    if (before.length === 0) return
     const isMemory = !before.some(isOnDisk)
     const after = this.places().filter((place) => !isMemory || place.disk !== disk)
     const left = after.filter((place) => place.disk === disk)

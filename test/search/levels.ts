@@ -37,6 +37,13 @@ export function levelOf(map: MapPlan, { level = map.level }: Asked, side: Side):
   return level ?? map.r ?? map.read ?? (String(map.write) in EXPRESSIONS ? (map.write as string) : 'quorum')
 }
 
+/** Whether the level of a call is an expression that names a replica which is not among these. */
+export function namesAbsent(map: MapPlan, call: Asked, copies: readonly Copy[]): boolean {
+  const level = String(levelOf(map, call, 'write'))
+  const names = level in EXPRESSIONS ? (level.match(/\b[a-z]\b/g) ?? []) : []
+  return names.some((name) => copies.every(({ id }) => id !== name))
+}
+
 /** Whether the copies that are up are such a quorum; `undefined` if the level does not say that for these copies. */
 export function isMet(
   map: MapPlan,

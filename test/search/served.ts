@@ -11,7 +11,7 @@ import type { KeyspaceDefinition, Store } from '../../src/index.ts'
 import { zoneOf, type Pod } from './platform/pods.ts'
 import { textOf, type Exception, type Operation } from './history.ts'
 import { mayMissReplacement } from './kept.ts'
-import { EXPRESSIONS, isMet, levelOf, sidesOf, type Copy } from './levels.ts'
+import { EXPRESSIONS, isMet, levelOf, namesAbsent, sidesOf, type Copy } from './levels.ts'
 import { isAmong, type MapPlan } from './plan.ts'
 import type { Caller, Site } from './site.ts'
 
@@ -192,12 +192,16 @@ export class ServedLaw {
     const zone = plan.setting.hasZones === true ? zoneOf(caller.slot) : ''
     // A map whose quorums name replicas has a copy on each member of its time.
     const named = String(map.write) in EXPRESSIONS ? { ...map, n: definition.n } : map
+    const mayVacate = plan.setting.size === undefined && Object.values(plan.maps).some(({ n }) => n === 1)
+    const hasVacancy = mayVacate && layout.now.holders.length < (layout.fleet?.size ?? 0)
     const metBy = (...states: readonly Health[]): readonly (boolean | undefined)[] =>
       lists.flatMap(partsOf).flatMap(({ replicas, zones }) => {
         const copies = replicas.map((member, at): Copy => {
           const id = publicName(layout.members[member] ?? { id: '' })
           return { id, zone: zones[at], isUp: states.includes(health[member] as Health) }
         })
+        // A named member has left to save its only copies (docs/operate/fleets.md).
+        if (hasVacancy && namesAbsent(map, { kind, level }, copies)) return copies.every(({ isUp }) => isUp)
         return sidesOf(map, { kind, level }).map((side) => isMet(named, { kind, level, side, zone }, copies))
       })
     // Where a fleet may have gone on without the caller, the law Seen lets a read of few replicas fail.
