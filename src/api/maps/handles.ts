@@ -312,8 +312,9 @@ export class KeyspaceHandles {
       return this.#provedRequest(name, options)
     } catch (error) {
       // The keyspace may have got these quorums before members were lost, or left a pinned fleet. The first call finds that out.
-      const { lossIn = 0, fleet } = membership.layout
-      const earlier = lossIn > 0 || fleet?.isPinned === true ? withAbsentMembers(options, membership) : undefined
+      const { lossIn = 0, fleet, now } = membership.layout
+      const hasVacancy = fleet?.isPinned === true && now.holders.length !== fleet.size
+      const earlier = lossIn > 0 || hasVacancy ? withAbsentMembers(options, membership) : undefined
       if (earlier === undefined) throw error
       return { name, ...splitOptions(name, options, earlier.cluster) }
     }

@@ -80,7 +80,9 @@ function pinnedSize({ fleet }: ClusterLayout, definitions: readonly KeyspaceDefi
   const named = definitions.filter(wasNamed)
   if (fleet?.isPinned !== true || named.length === 0) return []
   const remedy = `Set QUORATE_SIZE to ${fleet.size} if that is intended, or use quorums of numbers or zones`
-  return [`the fleet does not grow or shrink, since the quorums of ${listOf(named)} name replicas. ${remedy}`]
+  return [
+    `the fleet does not grow, and needs ${fleet.size} processes, since the quorums of ${listOf(named)} name replicas. ${remedy}`,
+  ]
 }
 
 function unfitQuorums(layout: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {

@@ -185,10 +185,15 @@ function mayCloseWithKeys({ plan, view, staying, areOthersServing }: Facts): boo
   const { layout, index, isDurable } = view
   const { intent, sync, isLeaving = false } = layout.members[index] as Member
   if (isLeaving && staying.length > 0) return false
-  if (layout.fleet?.size === undefined) return intent === 'rests' || presentIn(layout).length === 1
+  if (mayShrink(view)) return intent === 'rests' || presentIn(layout).length === 1
   const hasSpare = staying.some((member) => !layout.now.holders.includes(member))
   if (!plan.awaitsOthers) return intent === 'rests' || (intent === 'stops' && !hasSpare && sync !== 'pending')
   return intent === 'rests' && (staying.length > 0 ? areOthersServing : isDurable)
+}
+
+/** Whether the other holders can take its keys, so that it needs no spare (reconfiguration/roles.ts). */
+function mayShrink({ layout: { fleet, now }, hasOnlyCopy }: ReplicaView): boolean {
+  return fleet?.size === undefined || (fleet.isPinned === true && now.holders.length > 1 && hasOnlyCopy())
 }
 
 function closeWithKeys({ view, stall }: Facts): Departed {
@@ -209,8 +214,7 @@ function isStillNeeded({ view, staying, isLate, hadSuccessor }: Facts): boolean 
   const { layout, index, reached, stopped } = view
   const others = layout.now.holders.filter((holder) => holder !== index)
   const areTooFew = others.length < 2 || others.some((other) => !isIn(reached, other) || !staying.includes(other))
-  const leavesSomeBehind =
-    isLate && layout.fleet?.size === undefined && staying.some((other) => !isIn(stopped & ~reached, other))
+  const leavesSomeBehind = isLate && mayShrink(view) && staying.some((other) => !isIn(stopped & ~reached, other))
   return (hadSuccessor || leavesSomeBehind) && layout.now.holders.includes(index) && (areTooFew || view.hasOnlyCopy())
 }
 
@@ -224,7 +228,7 @@ function obstacleTo(view: ReplicaView, staying: readonly number[]): string {
   if (impasse !== '' || refusal !== '') return impasse || refusal
   if (away.length > 0) return silenceOf(layout, away)
   if (layout.next !== undefined) return 'the others are still copying its keys'
-  const canTakeOver = layout.fleet?.size === undefined && staying.length > 0
+  const canTakeOver = mayShrink(view) && staying.length > 0
   return canTakeOver
     ? `the time was too short for ${namesOf(layout, staying)} to take over`
     : 'no other process is there to take its keys'

@@ -1,6 +1,7 @@
 /** The target of a fleet with a `size`. A member is exchanged for a spare. The fleet shrinks only if its size is pinned, to save an only copy. */
 import { hasOnlyCopy } from '../model/membership/placement.ts'
 import { hasPlace } from '../model/membership/places.ts'
+import { namesReplicas } from '../model/quorum/quorum-text.ts'
 import { mayVacatePlace } from '../reconfiguration/roles.ts'
 import type { Roster, TargetRules } from './roster.ts'
 
@@ -36,7 +37,8 @@ function vacatesPlace(roster: Roster, member: number): boolean {
 
 /** After the size was lowered, the holders without a place go first, since quorums may name the others. */
 function withSurplusLast(roster: Roster): readonly number[] {
-  const { layout, fit } = roster
+  const { layout, fit, facts } = roster
+  if (!facts.definitions.some(({ read, write }) => namesReplicas(read) || namesReplicas(write))) return fit
   const wanted = layout.now.holders.filter((holder) => roster.isWanted(holder))
   const ranked = wanted.toSorted((a, b) => Number(hasPlace(layout, b)) - Number(hasPlace(layout, a)))
   const surplus = new Set(ranked.slice(layout.fleet?.size))

@@ -253,7 +253,7 @@ export class FleetSteward implements Steward {
     const { definitions, voter, options } = this.#config
     if (settings === undefined) return fleet
     if (fleet === undefined) return { createdAt: Math.floor(this.#now.wallMs), ...settings }
-    const { size, service, isPinned = false, ...rest } = fleet
+    const { size, service, isPinned = false, places: _places, ...rest } = fleet
     this.#hasSettings ||= (isPinned ? undefined : size) === settings.size && service === settings.service
     // The names in joint quorums follow from the size (places.ts).
     if (!this.#hasSettings && jointSince === undefined) return { ...rest, ...settings }

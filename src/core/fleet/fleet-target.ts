@@ -6,6 +6,7 @@ import { presentIn, type ClusterLayout, type Member } from '../model/membership/
 import { isIn } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { hasOnlyCopy } from '../model/membership/placement.ts'
+import { placesIn, publicName } from '../model/membership/places.ts'
 import { setTarget, type Outcome, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
 import { ELASTIC } from './elastic-target.ts'
 import { FIXED_SIZE } from './fixed-size-target.ts'
@@ -73,12 +74,16 @@ export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): Clus
   const { fleet, now, next, members } = layout
   if (fleet === undefined) return layout
   const definitions = facts.definitions.filter(({ read, write }) => namesReplicas(read) || namesReplicas(write))
-  const { isPinned = false, size, ...elastic } = fleet
+  const { isPinned = false, size, places: _, ...elastic } = fleet
   if (definitions.length === 0) return isPinned && next === undefined ? { ...layout, fleet: elastic } : layout
-  if (size !== undefined) return layout
+  const places = now.holders.map((holder) => publicName(members[holder] as Member)).toSorted()
+  const pinned: ClusterLayout = { ...layout, fleet: { ...elastic, size: places.length, isPinned: true, places } }
+  // The previous release pins the size without the names.
+  const lacksNames =
+    isPinned && next === undefined && size === places.length && String(places) !== String(placesIn(layout))
+  if (size !== undefined) return lacksNames ? pinned : layout
   const fits = (holders: readonly number[]): boolean =>
     findRoleProblem(layout, rolesFor(layout, holders, facts), { ...facts, definitions }) === undefined
-  const pinned: ClusterLayout = { ...layout, fleet: { ...elastic, size: now.holders.length, isPinned: true } }
   const staying = presentIn(layout).filter((at) => members[at]?.intent === undefined && members[at]?.isLeaving !== true)
   if (awaitsHandover(layout, staying, facts) && !fits(staying)) return pinned
   const isStarting = now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)

@@ -1,6 +1,6 @@
 /** Assigns roles to members, and checks that every keyspace can work with them. */
 import { QuorateError } from '../base/errors.ts'
-import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
+import type { ClusterLayout, Member, Roles } from '../model/membership/layout.ts'
 import { isIn, setOf, type MemberSet } from '../model/membership/member-set.ts'
 import {
   hasChosenCopies,
@@ -10,13 +10,13 @@ import {
   staysOnVoters,
   wantedCopies,
 } from '../model/membership/placement.ts'
-import { successorsAmong } from '../model/membership/places.ts'
+import { namedAfterMove, publicName } from '../model/membership/places.ts'
 import { proveQuorums } from '../model/membership/prove-quorums.ts'
 import { voterCount } from '../model/membership/voters.ts'
 import { isCount } from '../model/options/copies.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { isWide, USUAL_COPIES, WIDE_COPIES_MAX } from '../model/options/quorum-options.ts'
-import { isFixed } from '../model/quorum/quorum-text.ts'
+import { isFixed, replicasIn } from '../model/quorum/quorum-text.ts'
 import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
 import { quorumsOn } from '../recovery/recovery-quorum.ts'
 
@@ -51,30 +51,34 @@ function raisedCopies(layout: ClusterLayout, holders: readonly number[], { defin
   return Object.fromEntries(raised.map((definition) => [definitionFingerprint(definition), USUAL_COPIES]))
 }
 
-/**
- * Prefers the zones with the fewest voters, then the current voters, which keep their positions since quorums may name
- * them. For that reason a position also passes to a successor with the name.
- */
+/** Prefers the members that quorums name, then the zones with the fewest voters, then the current voters, which keep their positions. */
 function votersAmong(holders: readonly number[], layout: ClusterLayout, { definitions, reached }: RoleFacts): number[] {
-  const { members, now } = layout
-  const named = definitions.filter((definition) => definition.leader !== true && staysOnVoters(definition, layout))
+  const { voters } = layout.now
+  const members = namedAfterMove(layout, holders)
+  const onVoters = definitions.filter((definition) => staysOnVoters(definition, layout))
+  const named = onVoters.filter(({ leader }) => leader !== true)
   // With two members both vote, so that keyspaces with a leader have two copies.
   const size = Math.min(holders.length, Math.max(2, voterCount(holders.length), ...named.map(({ n }) => n)))
-  const successors = named.length > 0 ? successorsAmong(holders, layout) : undefined
-  const voters = now.voters.map((voter) => successors?.get(voter) ?? voter)
+  const isNamedIn = (some: readonly KeyspaceDefinition[], member: number): boolean =>
+    some.some(({ read, write }) => [read, write].flatMap(replicasIn).includes(publicName(members[member] as Member)))
+  const wanted = new Set(holders.filter((member) => isNamedIn(onVoters, member)))
   const chosen: number[] = []
   const costOf = (member: number): readonly number[] => {
     const isNew = !voters.includes(member)
     const isAway = !isIn(reached, member)
     const inZone = chosen.filter((other) => members[other]?.zone === members[member]?.zone).length
-    return [Number(isNew && (isAway || named.length > 0)), inZone, Number(isNew), Number(isAway)]
+    const isUnnamed = !wanted.has(member)
+    return [Number(isUnnamed), Number(isNew && (isAway || named.length > 0)), inZone, Number(isNew), Number(isAway)]
   }
   while (chosen.length < size) {
     const free = holders.filter((member) => !chosen.includes(member))
     chosen.push(free.reduce((best, member) => (isLess(costOf(member), costOf(best)) ? member : best)))
   }
   const others = chosen.filter((member) => !voters.slice(0, size).includes(member))
-  return chosen.map((_, at) => (chosen.includes(voters[at] ?? -1) ? voters[at] : others.shift()) as number)
+  const placed = chosen.map((_, at) => (chosen.includes(voters[at] ?? -1) ? voters[at] : others.shift()) as number)
+  // Only the positions of the initial members hold such keys, and another member may have stood in for a named one there.
+  if (!placed.slice(layout.founders.length).some((member) => isNamedIn(named, member))) return placed
+  return placed.toSorted((a, b) => Number(isNamedIn(named, b)) - Number(isNamedIn(named, a)))
 }
 
 function isLess(one: readonly number[], other: readonly number[]): boolean {

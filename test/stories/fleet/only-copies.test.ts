@@ -217,7 +217,7 @@ test.for([
     }),
 )
 
-test('quorums name d, which leaves with no successor: a process that has never used the map opens it', () =>
+test('quorums name d, which leaves with no successor: the map opens, and the next process gets the name', () =>
   inRack({ isInMemory: true }, async (rack) => {
     for (const name of 'abcd') await settledFleet(rack, name)
     await rack.stop('a')
@@ -229,4 +229,64 @@ test('quorums name d, which leaves with no successor: a process that has never u
     expect(await rack.node('b').map('orders', { write }).get('first')).toBe(1)
     await settledFleet(rack, 'e')
     expect(await rack.node('e').map('orders', { write }).get('first')).toBe(1)
+    expect(rack.node('e').id).toBe('d')
+  }))
+
+test.for([true, false])('a named voter of four holders stops, with a spare: %s: its successor votes', (hasSpare) =>
+  inRack({ isInMemory: true }, async (rack) => {
+    for (const name of 'abcd') await settledFleet(rack, name)
+    const ordersOn = (name: string) =>
+      rack.node(name).map('orders', { mode: 'cp', leader: true, phase2: '2 of (a, b, c)' })
+    await rack
+      .node('a')
+      .map('drafts', { n: 1 })
+      .setMany(KEYS.map((key) => [key, 1] as const))
+    await ordersOn('a').set('first', 1)
+    await sleep(2_000)
+    if (hasSpare) await rack.fleet('e')
+    expect((await rack.stop('a')).error).toBeUndefined()
+    await sleep(5_000)
+    expect(await ordersOn('d').get('first')).toBe(1)
+    await settledFleet(rack, hasSpare ? '' : 'e')
+    expect(await keysIn(rack.node('e'), 'drafts')).toEqual(KEYS)
+    rack.crash('b')
+    await sleep(10_000)
+    expect(await ordersOn('e').get('first')).toBe(1)
+  }),
+)
+
+test('drain() with no time limit of its own, beside named quorums: hands the single copies over', () =>
+  inRack({}, async (rack) => {
+    await withSingleCopies(rack)
+    await rack.node('a').map('orders', { write: '2 of (a, b, c)' }).set('first', 1)
+    await sleep(2_000)
+    await rack.machine('c').run(() => rack.node('c').drain())
+    expect(await keysIn(rack.node('a'), 'drafts')).toEqual(KEYS)
+  }))
+
+test('another member is down, beside named quorums: its stop reports that its data is needed', () =>
+  inRack({}, async (rack) => {
+    await withSingleCopies(rack)
+    await rack.node('a').map('orders', { write: '2 of (a, b, c)' }).set('first', 1)
+    await sleep(2_000)
+    rack.crash('b')
+    await sleep(5_000)
+    expect((await rack.stop('c')).error?.code).toBe('QUORATE_UNAVAILABLE')
+  }))
+
+test('a fleet that has grown from three to five loses a named member for a while: its quorums fit again', () =>
+  inRack({ isInMemory: true }, async (rack) => {
+    await rack.fleet('abc', { size: 3 })
+    await settledFleet(rack, 'de')
+    await sleep(32_000)
+    await rack.node('d').map('drafts', { n: 1 }).set('first', 1)
+    await rack
+      .node('d')
+      .map('orders', { write: '2 of (a, b, c)' })
+      .setMany(KEYS.map((key) => [key, 1] as const))
+    await sleep(2_000)
+    await rack.stop('a')
+    await settledFleet(rack, 'f')
+    expect(rack.copiesOn('f', 'orders')).toBe(KEYS.length)
+    expect(rack.node('f').health().warnings.join()).not.toContain('need all replicas')
   }))

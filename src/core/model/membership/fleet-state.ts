@@ -9,6 +9,8 @@ export interface FleetState {
   readonly size?: number
   /** Set if `size` is no setting, and only lasts while the quorums of a keyspace name replicas. */
   readonly isPinned?: true
+  /** With `isPinned`: the names of the holders, which need not be the first letters (places.ts). */
+  readonly places?: readonly string[]
   /** The DNS name by which the members discover each other. Omitted for a list. */
   readonly service?: string
   /** Set once the fleet has gone from three or more holders to fewer. */
@@ -54,6 +56,7 @@ export function isFleetState({
   startedIn = 0,
   size = 1,
   service = '',
+  places = [],
   claim,
   beaten = [],
   termFloor = 0,
@@ -61,7 +64,7 @@ export function isFleetState({
 }: FleetState): boolean {
   const numbers = [createdAt, startedIn, size - 1, termFloor, claim?.members ?? 0, claim?.term ?? 0, ...beaten]
   return (
-    typeof service === 'string' &&
+    [service, ...places].every((text) => typeof text === 'string') &&
     numbers.every((number) => Number.isSafeInteger(number) && number >= 0) &&
     debts.every(isDebt)
   )

@@ -13,6 +13,11 @@ export function placesOf(size: number): readonly string[] {
   return LETTERS.slice(0, size)
 }
 
+/** The places of a fleet. One without a size has none. */
+export function placesIn({ fleet }: ClusterLayout): readonly string[] {
+  return (fleet?.isPinned === true ? fleet.places : undefined) ?? placesOf(fleet?.size ?? 0)
+}
+
 export function publicName({ id, place = id }: Pick<Member, 'id' | 'place'>): string {
   return place
 }
@@ -29,8 +34,8 @@ export function nameFor({ members }: ClusterLayout, id: string): string {
 }
 
 /** Whether the name of a member is one of the places of its fleet. */
-export function hasPlace({ fleet, members }: ClusterLayout, member: number): boolean {
-  return placesOf(fleet?.size ?? 0).includes(publicName(members[member] as Member))
+export function hasPlace(layout: ClusterLayout, member: number): boolean {
+  return placesIn(layout).includes(publicName(layout.members[member] as Member))
 }
 
 /** The successor of each holder that a fleet with a size exchanges, if it moves to these holders. */
@@ -69,7 +74,7 @@ export function freeIds(layout: ClusterLayout): readonly string[] {
 
 /** Gives each vacant place to one of these holders that has none. A predecessor that is still a member gets its name in exchange. */
 export function withPlaces(layout: ClusterLayout, holders: readonly number[] = layout.now.holders): ClusterLayout {
-  const places = placesOf(layout.fleet?.size ?? 0)
+  const places = placesIn(layout)
   const members = [...layout.members]
   const nameAt = (member: number): string => publicName(members[member] as Member)
   const vacant = places.filter((place) => !layout.now.holders.some((holder) => nameAt(holder) === place))

@@ -78,8 +78,13 @@ export function isFixed(text: string): boolean {
  * quorum.
  */
 export function namesReplicas(text: string): boolean {
-  if (isLevel(text)) return false
-  return namesOf(parseExpression(innerOf(text) ?? text, { anyZone: true })).some((name) => !name.startsWith('@'))
+  return replicasIn(text).length > 0
+}
+
+/** The replicas that a canonical text names. */
+export function replicasIn(text: string): readonly string[] {
+  if (isLevel(text)) return []
+  return namesOf(parseExpression(innerOf(text) ?? text, { anyZone: true })).filter((name) => !name.startsWith('@'))
 }
 
 /**
