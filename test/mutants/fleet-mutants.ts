@@ -55,8 +55,8 @@ export const FLEET_MUTANTS: readonly Mutant[] = [
   {
     name: 'leaver-rests-unconditionally',
     file: 'core/fleet/departure.ts',
-    before: "if (layout.fleet?.size === undefined) return intent === 'rests'",
-    after: 'if (layout.fleet?.size === undefined) return true',
+    before: "if (mayShrink(view)) return intent === 'rests'",
+    after: 'if (mayShrink(view)) return true',
     breaks: 'the voters decide whether a stopping process may close with its keys',
     tests: PLATFORM,
   },
