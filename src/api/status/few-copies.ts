@@ -76,12 +76,15 @@ function owedWrites(layout: ClusterLayout, definitions: readonly KeyspaceDefinit
   })
 }
 
-function pinnedSize({ fleet }: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
+function pinnedSize({ fleet, now }: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
   const named = definitions.filter(wasNamed)
   if (fleet?.isPinned !== true || named.length === 0) return []
   const remedy = `Set QUORATE_SIZE to ${fleet.size} if that is intended, or use quorums of numbers or zones`
+  const single = definitions.filter((definition) => now.holders.length > 1 && wantedCopies(definition, now) === 1)
+  const risk =
+    single.length === 0 ? '' : `. With a size, only a spare can take over the single copies of ${listOf(single)}`
   return [
-    `the fleet does not grow, and needs ${fleet.size} processes, since the quorums of ${listOf(named)} name replicas. ${remedy}`,
+    `the fleet does not grow beyond ${fleet.size}, since the quorums of ${listOf(named)} name replicas. ${remedy}${risk}`,
   ]
 }
 
@@ -131,7 +134,10 @@ function missingMembers(
   }
   if (fleet?.hasShrunk !== true || count >= Math.min(USUAL_COPIES, fleet.size ?? Infinity) || next !== undefined)
     return []
-  const remedy = `Run three processes, or set QUORATE_SIZE to ${count} if that is intended`
+  const remedy =
+    fleet.isPinned === true
+      ? `Run ${fleet.size} processes`
+      : `Run three processes, or set QUORATE_SIZE to ${count} if that is intended`
   return [`the fleet has shrunk to ${count === 1 ? 'one member' : 'two members'}, and survives no failure. ${remedy}`]
 }
 

@@ -213,6 +213,7 @@ test.for([
       await settledFleet(rack, 'd')
       await countOn('d', 3)
       expect(rack.node('d').id).toBe('a')
+      expect(rack.node('d').health().warnings.join()).toContain('single copies of keyspace drafts')
       expect(rack.node('d').health().warnings.join()).not.toContain('need all replicas')
     }),
 )
