@@ -15,7 +15,7 @@ export const EXCEPTIONS = {
   missed:
     'An update ranks below a delete that it has missed, which takes a level that is not strict in one of the two.',
   harmed:
-    'The run rolled a disk back, or destroyed several or the only one, and no ledger follows the keys of a story.',
+    'The run rolled a disk back, left all unused, or destroyed several or the only one, and no ledger follows the keys of a story.',
   exposed:
     'A session fails to read a key that only one replica had confirmed before a crash, a cut or the loss of a disk.',
   lww: 'With wrong clocks, an earlier write of a last-writer-wins map can have the higher timestamp.',

@@ -273,6 +273,13 @@ export class Site {
     }
   }
 
+  /** Whether replicas with ids run, and all have started without their `dataDir`, so that a new history has begun. */
+  get runsWithoutVolumes(): boolean {
+    const running = this.pods.all.filter(({ isGone }) => !isGone)
+    const areDiskless = running.length > 0 && running.every(({ release }) => release.isDiskless === true)
+    return this.plan.setting.hasIds === true && areDiskless && this.amnesias.length > 0
+  }
+
   /** Replicas with ids that have all started without their `dataDir` cannot know of the volumes. Their writes still have to return. */
   #noteUnusedVolumes(): void {
     const { pods, ledger } = this

@@ -84,7 +84,8 @@ export class Teller {
   /** Reports a finding, unless the run may have lost a quorum's data or has several clusters, or this exception applies. */
   report(kind: string, what: string, exception?: Exception | false): void {
     const { site } = this.stage
-    const excuse = site.hasBlindCluster ? 'blind' : site.mayHaveLostQuorum ? 'harmed' : exception
+    const lacksData = site.mayHaveLostQuorum || site.runsWithoutVolumes
+    const excuse = site.hasBlindCluster ? 'blind' : lacksData ? 'harmed' : exception
     if (excuse) site.excuse(excuse)
     else site.report({ kind, what })
   }
