@@ -34,9 +34,11 @@ export function dataLossWarning(wiring: Wiring): QuorateError | undefined {
   const { layout, index } = view
   const resting = layout.now.holders.filter((holder) => layout.members[holder]?.intent === 'rests')
   const others = [...new Set([...notServing(view), ...resting])].filter((member) => member !== index)
-  if (others.length === 0) return undefined
+  const hasSingleCopies = layout.now.holders.length > 1 && view.hasOnlyCopy()
+  if (others.length === 0 && !hasSingleCopies) return undefined
+  const why = hasSingleCopies ? 'some of them have no other copy' : `${namesOf(layout, others)} cannot serve them`
   const message =
-    `replica ${wiring.name} closes although no other process has taken its keys, and ${namesOf(layout, others)} cannot serve them: ` +
+    `replica ${wiring.name} closes although no other process has taken its keys, and ${why}: ` +
     'its data is in memory, so acknowledged writes may be lost'
   return new QuorateError('QUORATE_UNAVAILABLE', message)
 }

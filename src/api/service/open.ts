@@ -94,7 +94,8 @@ const TO_STDERR: Logger = { info: () => {}, warn: toStderr, error: toStderr }
  * `close()` gives up the leases of this process. In a fleet, it also hands the keys of this process over, unless the other
  * processes can do without them for a while. The signals SIGTERM, SIGINT, SIGHUP and SIGUSR2 close the store in the same way,
  * unless the application or one of its libraries handles the signal itself. If the time for the handover runs out while the other
- * processes still need this one, `close()` rejects with `QUORATE_UNAVAILABLE`.
+ * processes still need this one, `close()` rejects with `QUORATE_UNAVAILABLE`. In a fleet with a `size` and no spare, a process
+ * with a data folder keeps its keys there, and closes without an error.
  *
  * `open` throws the same errors as `openNode` and `connect`. It also throws `QUORATE_INVALID_OPTION` if the name of an
  * environment variable is misspelt, if two settings contradict each other, or if this process has already opened the folder with

@@ -214,7 +214,9 @@ function isStillNeeded({ view, staying, isLate, hadSuccessor }: Facts): boolean 
   const { layout, index, reached, stopped } = view
   const others = layout.now.holders.filter((holder) => holder !== index)
   const areTooFew = others.length < 2 || others.some((other) => !isIn(reached, other) || !staying.includes(other))
-  const leavesSomeBehind = isLate && mayShrink(view) && staying.some((other) => !isIn(stopped & ~reached, other))
+  // With a size and no spare, a restart or a successor is expected. Neither brings back an only copy that was in memory.
+  const needsHandover = mayShrink(view) || (!view.isDurable && view.hasOnlyCopy())
+  const leavesSomeBehind = isLate && needsHandover && staying.some((other) => !isIn(stopped & ~reached, other))
   return (hadSuccessor || leavesSomeBehind) && layout.now.holders.includes(index) && (areTooFew || view.hasOnlyCopy())
 }
 

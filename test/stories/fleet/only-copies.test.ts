@@ -24,11 +24,37 @@ test('no successor comes: it closes in time, and has its keys when it returns', 
   inRack({ size: 3 }, async (rack) => {
     await withSingleCopies(rack)
     const beganAtMs = performance.now()
-    await rack.stop('c')
+    expect((await rack.stop('c')).error).toBeUndefined()
     expect(performance.now() - beganAtMs).toBeLessThan(29_000)
     await rack.fleet('c')
     expect(await keysIn(rack.node('a'), 'drafts')).toEqual(KEYS)
   }))
+
+test('in memory, no successor comes: its stop reports the loss', () =>
+  inRack({ size: 3, isInMemory: true }, async (rack) => {
+    await withSingleCopies(rack)
+    const { error } = await rack.stop('c')
+    expect(error?.code).toBe('QUORATE_UNAVAILABLE')
+    expect(error?.message).toContain('no other process is there to take its keys. Its data was in memory')
+  }))
+
+test.for([1, 3])('in memory with n: %i, drain() waits for no successor: warns if keys end with the process', (n) =>
+  inRack({ size: 3, isInMemory: true }, async (rack) => {
+    await settledFleet(rack, 'abc')
+    await rack.node('a').map('drafts', { n }).set('first', 1)
+    await sleep(2_000)
+    expect((await rack.machine('c').run(() => rack.node('c').drain())).error).toBeUndefined()
+    expect(rack.log.join().includes('acknowledged writes may be lost')).toBe(n === 1)
+  }),
+)
+
+test.for([0, 5_000])('in memory, all stop within %i ms: none reports an error', (delayMs) =>
+  inRack({ size: 3, isInMemory: true }, async (rack) => {
+    await withSingleCopies(rack)
+    const stops = await Promise.all([rack.stop('a'), rack.stop('b'), sleep(delayMs).then(() => rack.stop('c'))])
+    expect(stops.map(({ error }) => error)).toEqual([undefined, undefined, undefined])
+  }),
+)
 
 test('a map with quorums that name the first process is created before the others join: outlasts that process', () =>
   inRack({}, async (rack) => {
