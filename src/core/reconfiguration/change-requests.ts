@@ -197,7 +197,7 @@ function checkTarget(layout: ClusterLayout, facts: RequestFacts): Outcome {
   const holders = layout.target.map((id) => indexOf(layout, id)).toSorted((a, b) => a - b)
   if (holders.includes(-1)) return layout
   const next = rolesFor(layout, holders, facts)
-  const unfit = findRoleProblem(mayPassNames(layout, holders, facts) ? layout : withoutSize(layout), next, facts)
+  const unfit = findRoleProblem(mayPassNames(layout, holders, facts) ? layout : withoutPlaces(layout), next, facts)
   if (unfit !== undefined) return refused(unfit)
   const lost = layout.now.holders.filter((member) => {
     return !holders.includes(member) && !isIn(facts.reached, member) && layout.members[member]?.isGivenUp !== true
@@ -224,10 +224,10 @@ function mayPassNames(layout: ClusterLayout, holders: readonly number[], facts: 
   return facts.hasEarlierRelease !== true && going.some((holder) => hasOnlyCopy(holder, facts.definitions, layout))
 }
 
-/** Without a size, every member keeps its name. */
-function withoutSize(layout: ClusterLayout): ClusterLayout {
+/** In a fleet without places, every member keeps its name. */
+function withoutPlaces(layout: ClusterLayout): ClusterLayout {
   if (layout.fleet === undefined) return layout
-  const { size: _, ...fleet } = layout.fleet
+  const { size: _, places: __, ...fleet } = layout.fleet
   return { ...layout, fleet }
 }
 

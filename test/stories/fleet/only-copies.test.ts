@@ -1,6 +1,9 @@
 /** A process of a fleet with a size does not stop with the only copy of a key while a successor may still come. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { withFleetTarget } from '../../../src/core/fleet/fleet-target.ts'
+import type { FleetFacts } from '../../../src/core/fleet/roster.ts'
+import { NO_MEMBERS, setOf } from '../../../src/core/model/membership/member-set.ts'
 import { inRack, KEYS, keysIn, settledFleet, type Rack } from '../../support/rack.ts'
 
 async function withSingleCopies(rack: Rack): Promise<void> {
@@ -317,3 +320,38 @@ test('a fleet that has grown from three to five loses a named member for a while
     expect(rack.copiesOn('f', 'orders')).toBe(KEYS.length)
     expect(rack.node('f').health().warnings.join()).not.toContain('need all replicas')
   }))
+
+test.for([
+  ['a spare', 'd', ['b', 'c', 'd']],
+  ['no spare', '', ['b', 'c']],
+] as const)(
+  'a named member stops beside %s: its keys move only to save single copies, and not beside 0.5.0',
+  ([, spare, heirs]) =>
+    inRack({ isInMemory: true }, async (rack) => {
+      await withSingleCopies(rack)
+      await rack.node('a').map('orders', { write: 'a and (b or c)' }).set('first', 1)
+      await sleep(2_000)
+      await settledFleet(rack, spare)
+      const { layout } = rack.node('a').memberChanges
+      const members = layout.members.map((member) =>
+        member.id === 'a' ? { ...member, intent: 'stops' as const } : member,
+      )
+      const facts = {
+        definitions: await rack.node('a').registeredKeyspaces(),
+        reached: setOf([...members.keys()]),
+        attendance: members.map(() => 'up' as const),
+        unseen: NO_MEMBERS,
+        refusing: NO_MEMBERS,
+        young: NO_MEMBERS,
+        isRollout: false,
+        isCalm: true,
+      }
+      const targetWith = (changed: Partial<FleetFacts>): readonly string[] => {
+        const outcome = withFleetTarget({ ...layout, members }, { ...facts, ...changed })
+        return ('verdict' in outcome ? layout : outcome).target.toSorted()
+      }
+      expect(targetWith({})).toEqual(heirs)
+      expect(targetWith({ hasEarlierRelease: true })).toEqual(['a', 'b', 'c'])
+      expect(targetWith({ definitions: facts.definitions.filter(({ n }) => n > 1) })).toEqual(['a', 'b', 'c'])
+    }),
+)
