@@ -10,7 +10,7 @@ import { SendWindow } from './send-window.ts'
 const CALL_BYTES = 16_384
 /** One segment in so many is of the oldest frame, so that no lane starves. */
 const OLDEST_EVERY = 8
-/** The first segment of a value is small, so that the peer knows soon what it is waiting for. */
+/** The first segment of a large frame is small, so that the peer knows soon what its calls wait for, and that the connection lives. */
 const HERALD_BYTES = 512
 
 /** What the sender of a frame says about it. */
@@ -174,7 +174,8 @@ export class SendQueue {
 
   #send(lane: Lane, nowMs: number): void {
     const frame = this.#lanes[lane][0] as Frame
-    const isHerald = lane === LANE.values && !hasBegun(frame) && frame.sizeBytes > this.#window.segmentBytes
+    const isAwaited = lane === LANE.calls || lane === LANE.values
+    const isHerald = isAwaited && !hasBegun(frame) && frame.sizeBytes > this.#window.segmentBytes
     const bytes = frame.rest.subarray(0, isHerald ? HERALD_BYTES : this.#window.segmentBytes)
     const offset = frame.sizeBytes - frame.rest.length
     frame.rest = frame.rest.subarray(bytes.length)

@@ -26,6 +26,27 @@ test.for([
   expect((await slowMoment(story)).recoveredAfterMs).toBeLessThan(15_000)
 })
 
+test('reads of 5 kB, after a line was so slow that its connections looked dead: are served again', () =>
+  inRegions(async (regions) => {
+    await regions.members(US)
+    const pages = (await regions.client('eu-app', US)).map('pages')
+    await pages.set('page', new Uint8Array(5_000))
+    await sleep(3_000)
+    regions.limit(0.1)
+    setTimeout(() => regions.limit(1), 8_000)
+    const calls = await regions.steadily({ perSecond: 12.5, seconds: 40 }, () => pages.get('page'))
+    expect(failuresOf(calls.slice(-125))).toEqual([])
+  }))
+
+test('connections that are forgotten every six seconds: no call fails', () =>
+  inRegions(async (regions) => {
+    await regions.members(US)
+    const pages = (await regions.client('eu-app', US)).map('pages')
+    await pages.set('page', 1)
+    for (const atMs of [2_000, 8_000, 14_000, 20_000]) setTimeout(() => regions.world.network.forget(crosses), atMs)
+    expect(failuresOf(await regions.steadily({ perSecond: 5, seconds: 30 }, () => pages.get('page')))).toEqual([])
+  }))
+
 test.for([
   ['overwritten by a client', { ...CLIENT, mbit: 10 }, 3],
   ['written to three far replicas of six', { members: TWO_BY_THREE, map: { n: 6 }, mbit: 8 }, 3],

@@ -169,8 +169,8 @@ test('segments that a proxy drops, doubles and reorders: give whole frames or no
     const whole = order.flatMap((at) => reassembly.add(segments[at] as Buffer, 0) ?? [])
     return whole.map((bytes) => frames.findIndex((frame) => frame.equals(bytes as Buffer)))
   }
-  expect(joined([5, 2, 2, 0, 4, 3, 1])).toEqual([1, 0])
-  holds(fc.property(fc.array(fc.nat(5), { minLength: 6 }), (order) => !joined(order).includes(-1)))
+  expect(joined([7, 2, 2, 0, 5, 3, 6, 4, 1])).toEqual([1, 0])
+  holds(fc.property(fc.array(fc.nat(7), { minLength: 8 }), (order) => !joined(order).includes(-1)))
 })
 
 test('acknowledgements that a proxy has dropped: that of the next heartbeat opens the window', () => {
