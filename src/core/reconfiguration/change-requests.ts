@@ -17,6 +17,8 @@ import { withoutDebt } from '../model/membership/owed-writes.ts'
 export interface RequestFacts extends RoleFacts {
   /** The initial members that have never been seen. Empty once the cluster has been complete. */
   readonly unseen: MemberSet
+  /** Whether a client runs the previous release. Omitted if that is unknown. */
+  readonly hasEarlierClient?: boolean
 }
 
 /** The same layout object if the request is already fulfilled. */
@@ -215,13 +217,16 @@ function checkTarget(layout: ClusterLayout, facts: RequestFacts): Outcome {
 
 /**
  * Whether a move may give successors the names that quorums use. The previous release does not follow that: its members undo the move,
- * and its clients fail meanwhile. So the move is only made where a replacement of the process would lose keys.
+ * and its clients fail meanwhile. So beside such clients, the move is only made where a replacement of the process would lose keys.
  */
 function mayPassNames(layout: ClusterLayout, holders: readonly number[], facts: RequestFacts): boolean {
   const going = [...successorsAmong(holders, layout).keys()].filter(
     (holder) => isIn(facts.reached, holder) || layout.members[holder]?.intent === 'stops',
   )
-  return facts.hasEarlierRelease !== true && going.some((holder) => hasOnlyCopy(holder, facts.definitions, layout))
+  const handsOver = (holder: number): boolean =>
+    hasOnlyCopy(holder, facts.definitions, layout) ||
+    (facts.hasEarlierClient === false && isIn(facts.reached, holder) && layout.members[holder]?.intent === 'stops')
+  return facts.hasEarlierRelease !== true && going.some(handsOver)
 }
 
 /** In a fleet without places, every member keeps its name. */

@@ -325,7 +325,7 @@ test.for([
   ['a spare', 'd', ['b', 'c', 'd']],
   ['no spare', '', ['b', 'c']],
 ] as const)(
-  'a named member stops beside %s: its keys move only to save single copies, and not beside 0.5.0',
+  'a named member stops beside %s: beside clients of 0.5.0 only single copies move its keys, and beside members nothing does',
   ([, spare, heirs]) =>
     inRack({ isInMemory: true }, async (rack) => {
       await withSingleCopies(rack)
@@ -345,6 +345,7 @@ test.for([
         young: NO_MEMBERS,
         isRollout: false,
         isCalm: true,
+        hasEarlierClient: true,
       }
       const targetWith = (changed: Partial<FleetFacts>): readonly string[] => {
         const outcome = withFleetTarget({ ...layout, members }, { ...facts, ...changed })
@@ -353,5 +354,44 @@ test.for([
       expect(targetWith({})).toEqual(heirs)
       expect(targetWith({ hasEarlierRelease: true })).toEqual(['a', 'b', 'c'])
       expect(targetWith({ definitions: facts.definitions.filter(({ n }) => n > 1) })).toEqual(['a', 'b', 'c'])
+    }),
+)
+
+test.for([{}, { size: 3 }])(
+  'a named member without single copies stops beside a spare, with %j: no call fails',
+  (how) =>
+    inRack(how, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const ordersOn = (name: string) => rack.node(name).map('orders', { write: 'a and (b or c)' })
+      await ordersOn('a').set('first', 0)
+      await sleep(2_000)
+      await settledFleet(rack, 'd')
+      const stopped = rack.stop(['a', 'b', 'c'].find((name) => rack.node(name).id === 'a') ?? '')
+      for (let count = 1; count <= 100; count++) {
+        expect(await ordersOn('d').update('first', (old) => Number(old) + 1)).toBe(count)
+        await sleep(150)
+      }
+      expect([(await stopped).error, rack.node('d').id]).toEqual([undefined, 'a'])
+    }),
+)
+
+test.for([100, 400, 800, 1_500])(
+  'a named member crashes %i ms into its handover: the spare takes its place',
+  (afterMs) =>
+    inRack({ size: 3 }, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const write = '2 of (a, b, c)'
+      const mapsOn = (name: string) => [
+        rack.node(name).map('orders', { write: 'a and (b or c)' }),
+        rack.node(name).map('seats', { mode: 'cp', phase2: write }),
+      ]
+      for (const map of mapsOn('a')) await map.set('first', 1)
+      await settledFleet(rack, 'd')
+      const named = ['a', 'b', 'c'].find((name) => rack.node(name).id === 'a') ?? ''
+      void rack.stop(named).catch(() => {})
+      await sleep(afterMs)
+      rack.crash(named)
+      await sleep(40_000)
+      for (const map of mapsOn('d')) expect(await map.update('first', (old) => Number(old) + 1)).toBe(2)
     }),
 )
