@@ -299,7 +299,8 @@ export class FleetSteward implements Steward {
       (holder) => !young.includes(holder) && layout.members[holder]?.intent === undefined,
     )
     const isRollout = stopped > UNAVAILABLE_SHARE * Math.max(stopped + staying.length, this.#holdersAtRest)
-    const hasEarlierClient = this.#inputs.hasEarlierClient?.() === true
+    // Clients need not have connected to a spare.
+    const hasEarlierClient = !now.holders.includes(index) || this.#inputs.hasEarlierClient?.() === true
     return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout, hasEarlierClient })
   }
 

@@ -17,7 +17,7 @@ import { withoutDebt } from '../model/membership/owed-writes.ts'
 export interface RequestFacts extends RoleFacts {
   /** The initial members that have never been seen. Empty once the cluster has been complete. */
   readonly unseen: MemberSet
-  /** Whether a client runs the previous release. Omitted if that is unknown. */
+  /** Whether a client may run the previous release. Omitted if that is unknown. */
   readonly hasEarlierClient?: boolean
 }
 
@@ -223,10 +223,14 @@ function mayPassNames(layout: ClusterLayout, holders: readonly number[], facts: 
   const going = [...successorsAmong(holders, layout).keys()].filter(
     (holder) => isIn(facts.reached, holder) || layout.members[holder]?.intent === 'stops',
   )
+  const { now, next, members } = layout
+  const hasBegun = next !== undefined && setOf(next.holders) === setOf(holders)
+  // If one of two holders died during the move, no majority could end it, and its successor could no longer take its slot.
+  const isHarmless = facts.hasEarlierClient === false && now.holders.length >= USUAL_COPIES
   const handsOver = (holder: number): boolean =>
     hasOnlyCopy(holder, facts.definitions, layout) ||
-    (facts.hasEarlierClient === false && isIn(facts.reached, holder) && layout.members[holder]?.intent === 'stops')
-  return facts.hasEarlierRelease !== true && going.some(handsOver)
+    (isHarmless && isIn(facts.reached, holder) && members[holder]?.intent === 'stops')
+  return facts.hasEarlierRelease !== true && (hasBegun || going.some(handsOver))
 }
 
 /** In a fleet without places, every member keeps its name. */

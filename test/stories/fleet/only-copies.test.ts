@@ -395,3 +395,27 @@ test.for([100, 400, 800, 1_500])(
       for (const map of mapsOn('d')) expect(await map.update('first', (old) => Number(old) + 1)).toBe(2)
     }),
 )
+
+test.for([
+  ['of three, with the other spare', 'abc', 'de', 'a and b or c'],
+  ['of two', 'ab', 'd', 'all of (a, b)'],
+] as const)(
+  'a stopping named member %s crashes before any move is sealed: a spare takes its place',
+  ([, first, spares, write]) =>
+    inRack({ size: first.length }, async (rack) => {
+      await settledFleet(rack, first)
+      const [stays = '', ...others] = first.split('').toSorted((a, b) => rack.node(a).id.localeCompare(rack.node(b).id))
+      const orders = rack.node(stays).map('orders', { write })
+      await orders.setMany(KEYS.map((key) => [key, 1] as const))
+      for (const spare of spares) await settledFleet(rack, spare)
+      const named = others.at(-1) ?? ''
+      const { id } = rack.node(named)
+      void rack.stop(named).catch(() => {})
+      const { memberChanges } = rack.node(stays)
+      while (memberChanges.layout.next === undefined && rack.isOpen(named)) await sleep(1)
+      rack.crash(named + spares.slice(1))
+      await sleep(60_000)
+      expect([memberChanges.layout.next, rack.node('d').id]).toEqual([undefined, id])
+      expect(rack.copiesOn('d', 'orders')).toBe(KEYS.length)
+    }),
+)

@@ -158,7 +158,7 @@ export function definitionFor(
     const message = `phase1 is ${read} and phase2 is ${write}, which do not meet among ${n} copies: two values could be chosen. Ask for more in one phase, or leave one out to have it derived.`
     throw new QuorateError('QUORATE_QUORUMS_DISJOINT', message)
   }
-  // No move raises the `n` of named quorums, or hands a named replica's keys over. A single copy would end with its first process.
+  // No move raises the `n` of named quorums, so a keyspace that the first process of a fleet creates would keep a single copy.
   const keepsNames = wasNamed(definition) && !(isFleet && definition.n === 1 && named.n === undefined)
   if (definition.n >= USUAL_COPIES || keepsNames) return definition
   if (named.n !== undefined) return { ...definition, keepsCopies: true }
