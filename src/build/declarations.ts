@@ -12,7 +12,7 @@ import type { Build } from './bundle.ts'
 const IMPORT = /(?<=\bfrom |\bimport ?\(?)(['"])(\.[^'"]*)\.ts\1/g
 /** Marks declarations that the manual omits. Earlier releases had them in their types, so they stay there. */
 const HIDDEN = /@hidden\b/g
-const DEPRECATED = '@deprecated Internal to quorate: any release may change or remove it.'
+const DEPRECATED = '@deprecated Internal to quorate. Programs that use it keep working, but new code should not.'
 
 export async function writeDeclarations({ source, dist, entries }: Build): Promise<void> {
   const [all, types] = [path.join(dist, 'all-types'), path.join(dist, 'types')]

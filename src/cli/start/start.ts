@@ -5,6 +5,7 @@ import { checkPorts, HOST, planCluster, PORT_MAX, REPLICAS_MAX, type ClusterPlan
 import { CLUSTER_ID_SETTING } from '../../api/service/replica-settings.ts'
 import { DEFAULT_PORT } from '../connection/cluster-client.ts'
 import type { Command, Input } from '../terminal/command.ts'
+import { isInClone } from '../terminal/invocation.ts'
 import type { Output } from '../terminal/output.ts'
 import type { ReplicaEvent, ReplicaProcessStatus } from './replica-process.ts'
 import { RunningCluster } from './running-cluster.ts'
@@ -50,7 +51,7 @@ async function start(input: Input, output: Output): Promise<void> {
     if (!signals.seen) printStarted(plan, cluster.processes, output)
   }
   try {
-    output.progress(`starting ${plan.replicas.length} replicas …`)
+    output.remark(`starting ${plan.replicas.length} replicas …`)
     const beginning = begin()
     // After a stop signal, a failed start is not reported.
     beginning.catch(() => {})
@@ -94,7 +95,7 @@ function printStarted(
   const listed = replicas.map(({ id, url }) => ({ id, url, http: processes[id]?.http, pid: processes[id]?.pid }))
   const rows = listed.map(({ id, url, http: own, pid }) => `  ${id}  ${url}  ${own}  process ${pid}`)
   const key = `${http}/map/carts/alice`
-  const quorate = process.argv[1]?.endsWith('.ts') === true ? 'npm run -s quorate --' : 'npx quorate'
+  const quorate = isInClone() ? 'npm run -s quorate --' : 'npx quorate'
   const same = port === DEFAULT_PORT ? '' : ` --port ${port}`
   const text = `
 ${output.style('green', `${replicas.length} replicas run`)}, with their data in ${dataDir}

@@ -6,6 +6,7 @@ import { runInPool } from '../../tools/processes/pool.ts'
 import type { Breakage } from '../../tools/sim/index.ts'
 import type { Command, Input } from '../terminal/command.ts'
 import { EXIT_FAILED, Failed } from '../terminal/failure.ts'
+import { isInClone } from '../terminal/invocation.ts'
 import type { Output } from '../terminal/output.ts'
 import type { Batch } from './sim-process.ts'
 import type { CheckedRun, Profile, Verdict } from './sim-run.ts'
@@ -203,7 +204,7 @@ function printSummary(
 }
 
 function replayOf(seed: number, { profile, breakage }: SimPlan): string {
-  const quorate = process.argv[1]?.endsWith('.ts') === true ? 'npm run sim --' : 'npx quorate sim'
+  const quorate = isInClone() ? 'npm run sim --' : 'npx quorate sim'
   const profiled = profile === 'ap' ? '' : ` --profile ${profile}`
   return `${quorate} --seed ${seed}${profiled}${breakage === undefined ? '' : ` --break ${breakage}`}`
 }
