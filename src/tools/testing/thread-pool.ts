@@ -2,10 +2,12 @@
  * Makes work on Node's thread pool take no virtual time, and end in the order in which it began.
  *
  * Modules keep `scrypt` or `gzip` from when they were loaded, so replacing those functions would miss most calls. An async hook
- * sees the native object of each job instead. Node.js calls `run` and `ondone` on those of `node:crypto`, and `write` on those of
- * `node:zlib`, which report to `onerror` or to the callback of their `init`.
+ * sees the native object of each job instead. Node.js calls `run` on those of `node:crypto`, which report to `ondone` or, from
+ * Node.js 26 on, may return a promise. It calls `write` on those of `node:zlib`, which report to `onerror` or to the callback of
+ * their `init`.
  */
 import { createHook } from 'node:async_hooks'
+import { isPromise } from 'node:util/types'
 import { bound } from '../../runtime/async-context.ts'
 import type { VirtualProcess } from '../virtual/process.ts'
 
@@ -42,6 +44,7 @@ function takeOverCrypto(owner: VirtualProcess, job: Native): void {
   if (run === undefined) return
   job.run = (...given) => {
     const result = run.apply(job, given)
+    if (isPromise(result)) return settledInTurn(result, beginJob(owner))
     const { ondone } = job
     // A synchronous job has no callback.
     if (ondone === undefined) return result
@@ -49,6 +52,13 @@ function takeOverCrypto(owner: VirtualProcess, job: Native): void {
     job.ondone = (...results) => end(() => ondone.apply(job, results))
     return result
   }
+}
+
+function settledInTurn(job: Promise<unknown>, end: JobEnd): Promise<unknown> {
+  return new Promise((resolve) => {
+    const ended = (): void => end(() => resolve(job))
+    job.then(ended, ended)
+  })
 }
 
 function takeOverZlib(owner: VirtualProcess, handle: Native): void {
