@@ -13,7 +13,10 @@ import { clearTimeout, performance, setImmediate, setTimeout } from '../system/t
 const TIE_MS = 20
 /** A connection that has carried a segment so recently is only slow. */
 const ALIVE_MS = 300
-/** A very slow line can look dead while it carries a segment. Each verdict of the last half minute doubles the time that it gets. */
+/**
+ * A very slow line can look dead while it carries a segment, so a busy connection gets this much more time. Each verdict of the last
+ * half minute doubles it.
+ */
 const PATIENCE_MS = 1_000
 const VERDICT_MS = 30_000
 
@@ -45,7 +48,7 @@ export class PathProbe {
     ws.once('open', () => {
       ws.terminate()
       this.#verdictsAtMs = this.#verdictsAtMs.filter((atMs) => performance.now() - atMs < VERDICT_MS)
-      const patienceMs = connection.isBusy ? PATIENCE_MS * (2 ** this.#verdictsAtMs.length - 1) : 0
+      const patienceMs = connection.isBusy ? PATIENCE_MS * 2 ** this.#verdictsAtMs.length : 0
       // Sockets are read between a timer and an immediate, so a pause of this process decides nothing.
       this.#after(TIE_MS + patienceMs, () =>
         setImmediate(() => this.#ws === ws && this.#judge(connection, receivedBytes)),
