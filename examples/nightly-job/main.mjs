@@ -2,12 +2,13 @@
  * A nightly job under a lock, and a holder that sleeps through the end of its lease (Kleppmann, "How to do distributed
  * locking", 2016): token 42 is refused once 43 has been seen.
  *
- * The two workers are real processes, and the first is stopped with SIGSTOP between taking the lock and writing.
- * Run it: `node main.mjs`, on Linux or macOS
+ * The two workers are real processes, and the first stalls between taking the lock and writing, as in a long garbage collection.
+ * Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { connect, FenceGate, MemoryFences, QuorateError, startLocalCluster } from 'quorate'
 
@@ -28,8 +29,9 @@ async function work(replicas) {
   const job = client.withLock(
     'nightly',
     async ({ token }) => {
-      process.send?.({ kind: 'holds', token })
-      await once(process, 'message')
+      await new Promise((sent) => process.send?.({ kind: 'holds', token }, sent))
+      // The whole process stands still until its input ends, and so renews no lease meanwhile.
+      readFileSync(0)
       process.send?.({ kind: 'writes', token })
     },
     { leaseMs: LEASE_MS, timeoutMs: 60_000 },
@@ -51,7 +53,10 @@ function tokenOf(worker, kind) {
 
 async function story() {
   const cluster = await startLocalCluster({ replicas: 3, heartbeatMs: 200 })
-  const startWorker = () => fork(fileURLToPath(import.meta.url), ['worker', JSON.stringify(cluster.urls)])
+  const startWorker = () =>
+    fork(fileURLToPath(import.meta.url), ['worker', JSON.stringify(cluster.urls)], {
+      stdio: ['pipe', 'inherit', 'inherit', 'ipc'],
+    })
   for (let night = 0; night < NIGHTS; night++) await cluster.store.withLock('nightly', () => undefined)
   console.log(`${NIGHTS} nights went well`)
 
@@ -71,19 +76,17 @@ async function story() {
 
   const sleepy = startWorker()
   const old = await tokenOf(sleepy, 'holds')
-  sleepy.kill('SIGSTOP')
   console.log(`the first worker holds the lock with token ${old}, and is paused before it writes`)
 
   const lively = startWorker()
   const young = await tokenOf(lively, 'holds')
   console.log(`its lease runs out; the second worker holds the lock with token ${young}`)
   const youngWrites = tokenOf(lively, 'writes')
-  lively.send('write')
+  lively.stdin?.end()
   console.log(`the second worker writes with token ${young}: ${write('second', await youngWrites)}`)
 
   const oldWrites = tokenOf(sleepy, 'writes')
-  sleepy.send('write')
-  sleepy.kill('SIGCONT')
+  sleepy.stdin?.end()
   const first = write('first', await oldWrites)
   console.log(`the first worker goes on and writes with token ${old}: ${first}`)
 

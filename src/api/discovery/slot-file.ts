@@ -5,7 +5,7 @@
  * call relies on the data. core/fleet/folder-state.ts says what a process makes of the file. Once a process has been a member the file stays, so that its folder never starts another cluster.
  */
 import { existsSync } from 'node:fs'
-import { readFile, rm } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
@@ -20,6 +20,7 @@ import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
 import type { Disk } from '../../runtime/storage/storage.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
+import { removeFile } from '../../runtime/system/busy-files.ts'
 import { replaceFile } from '../../runtime/system/replace-file.ts'
 import { unusable } from '../../runtime/storage/disk/level-directory.ts'
 
@@ -200,7 +201,7 @@ export class SlotFolder {
   async forget(): Promise<void> {
     await this.#setAside()
     this.#former = undefined
-    await rm(this.#file, { force: true })
+    await removeFile(this.#file)
   }
 
   async #setAside(): Promise<string | undefined> {

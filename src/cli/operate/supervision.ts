@@ -17,10 +17,7 @@ export type ReplicaMessage =
   | { readonly kind: 'noticed'; readonly notice: Notice; readonly text: string }
 
 /** A command from the supervisor. */
-export interface SupervisorMessage {
-  readonly kind: 'campaign'
-  readonly group: string
-}
+export type SupervisorMessage = { readonly kind: 'campaign'; readonly group: string } | { readonly kind: 'stop' }
 
 /** The group that the replicas of a local cluster campaign for, so that the page can show elections. */
 export const PLAY_GROUP = 'explorer'
@@ -29,6 +26,7 @@ export const PLAY_GROUP = 'explorer'
 export function obeySupervisor(node: Pick<Node, 'campaign'>): void {
   process.on('message', (message: SupervisorMessage) => {
     if (message.kind === 'campaign') node.campaign(message.group)
+    else if (process.connected) process.disconnect()
   })
 }
 

@@ -6,11 +6,12 @@
  * differently. A removed replica keeps its number.
  */
 import { constants } from 'node:fs'
-import { access, readFile, rename, writeFile } from 'node:fs/promises'
+import { access, readFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import path from 'node:path'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { makeDirectory } from '../../runtime/system/make-directory.ts'
+import { replaceFile } from '../../runtime/system/replace-file.ts'
 
 export const HOST = '127.0.0.1'
 export const REPLICAS_MAX = 26
@@ -138,8 +139,7 @@ export async function keepPlan({ dataDir, replicas, first, removed, replaced }: 
   const count = replicas.length + removed.length
   const isWhole = first === count && removed.length === 0 && Object.keys(replaced).length === 0
   const kept = { format: isWhole ? 1 : 2, replicas: count, ...(!isWhole && { first, removed, replaced }) }
-  await writeFile(`${file}.new`, `${JSON.stringify(kept)}\n`)
-  await rename(`${file}.new`, file)
+  await replaceFile(file, `${JSON.stringify(kept)}\n`)
 }
 
 const FILE = 'cluster.json'

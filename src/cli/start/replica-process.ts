@@ -9,6 +9,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
+import { checkFreezing } from '../../tools/processes/freezing.ts'
 import type { PlannedReplica } from './cluster-plan.ts'
 import { PLAY_GROUP, SUPERVISED, type ReplicaMessage, type SupervisorMessage } from '../operate/supervision.ts'
 
@@ -99,7 +100,10 @@ export class ReplicaProcess {
     const child = this.#child
     const gone = this.#gone()
     if (wasPaused) child?.kill('SIGCONT')
-    child?.kill('SIGTERM')
+    // On Windows every signal kills at once.
+    if (process.platform === 'win32' && child?.connected === true)
+      child.send({ kind: 'stop' } satisfies SupervisorMessage, () => {})
+    else child?.kill('SIGTERM')
     const late = this.#killAfter(STOP_MS_MAX, 'stopped')
     await gone
     clearTimeout(late)
@@ -148,6 +152,7 @@ export class ReplicaProcess {
 
   /** Freezes the process, like a long pause of its machine. */
   pause(): void {
+    checkFreezing()
     if (this.#state !== 'running') return
     this.#state = 'paused'
     this.#child?.kill('SIGSTOP')

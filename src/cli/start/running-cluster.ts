@@ -1,12 +1,12 @@
 /**
  * The cluster of `quorate start` while it runs: its replicas, the page, and changes of the members.
  */
-import { rm } from 'node:fs/promises'
 import type { Client } from '../../api/node/client.ts'
 import { environment, secretIn } from '../../api/service/environment.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { AnyKeyspaceOptions } from '../../core/model/options/options.ts'
 import type { HttpSide } from '../../http/http-server.ts'
+import { removeFile } from '../../runtime/system/busy-files.ts'
 import { until } from '../../runtime/system/until.ts'
 import {
   checkPortsOf,
@@ -140,7 +140,7 @@ export class RunningCluster {
     await keepPlan(plan)
     this.#supervisor.plan = plan
     await this.#supervisor.replace(next)
-    await rm(lost.dataDir, { recursive: true, force: true })
+    await removeFile(lost.dataDir)
     return { id, process: next.process }
   }
 

@@ -1,10 +1,11 @@
 /** Saves an export or backup atomically: the file replaces an older one only once it is complete and on disk. */
 import { createWriteStream, type Stats } from 'node:fs'
-import { open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { open, realpath, rm, stat } from 'node:fs/promises'
 import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { QuorateError } from '../../core/base/errors.ts'
+import { renameFile } from '../../runtime/system/busy-files.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
 
 /** Compresses it if the name ends with `.gz`. A symbolic link is followed; a pipe or device is written directly. */
@@ -45,7 +46,7 @@ async function replace(
     } finally {
       await handle.close()
     }
-    await rename(part, file)
+    await renameFile({ from: part, to: file })
     await keepName(file)
   } catch (error) {
     await rm(part, { force: true }).catch(() => {})

@@ -1,5 +1,6 @@
 /** Writes a small file as a whole. */
-import { readFile, rename, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
+import { renameFile } from './busy-files.ts'
 import { keepName } from './sync-name.ts'
 
 /**
@@ -9,7 +10,7 @@ import { keepName } from './sync-name.ts'
 export async function replaceFile(file: string, text: string): Promise<void> {
   if ((await readFile(file, 'utf8').catch(() => undefined)) !== text) {
     await writeFile(`${file}.new`, text, { flush: true })
-    await rename(`${file}.new`, file)
+    await renameFile({ from: `${file}.new`, to: file })
   }
   await keepName(file)
 }

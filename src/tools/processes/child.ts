@@ -7,6 +7,7 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
+import { canFreeze, checkFreezing } from './freezing.ts'
 
 interface Question {
   readonly number: number
@@ -102,6 +103,7 @@ export class Child {
 
   signal(name: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void {
     if (name === 'SIGKILL') this.#dismissed = true
+    else checkFreezing()
     this.#process.kill(name)
   }
 
@@ -115,7 +117,7 @@ export class Child {
   async stop(): Promise<void> {
     if (this.#ended !== undefined) return
     this.#dismissed = true
-    this.#process.kill('SIGCONT')
+    if (canFreeze()) this.#process.kill('SIGCONT')
     this.#process.disconnect()
     const impatience = setTimeout(() => this.#process.kill('SIGKILL'), STOP_MS)
     await once(this.#process, 'exit')

@@ -1,5 +1,6 @@
 /** The worker pool of the simulator and the benchmark. */
-import { expect, test } from 'vitest'
+import { ChildProcess } from 'node:child_process'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Child } from '../../../src/tools/processes/child.ts'
 import { runInPool } from '../../../src/tools/processes/pool.ts'
 
@@ -37,4 +38,15 @@ test('pool: the error of a job rejects, and ends the work of the other worker', 
   })
   await expect(running).rejects.toThrow('worker 1 ended by code 3')
   expect([...workers].map(({ hasEnded }) => hasEnded)).toEqual([true, true])
+})
+
+test('pool: on Windows, its workers get no signal that does not exist there, and cannot be frozen', async () => {
+  const kill = vi.spyOn(ChildProcess.prototype, 'kill')
+  onTestFinished(() => void vi.restoreAllMocks())
+  await runInPool(['work'], { ...POOL, size: 1 }, async (job, worker) => {
+    await worker.ask(job)
+    vi.spyOn(process, 'platform', 'get').mockReturnValue('win32')
+    expect(() => worker.signal('SIGSTOP')).toThrow('cannot be frozen on Windows')
+  })
+  expect(kill).not.toHaveBeenCalled()
 })

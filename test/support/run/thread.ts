@@ -1,6 +1,7 @@
 /** In each thread of a run, before its tests: what is temporary goes into the folder of the run. */
 import { inject } from 'vitest'
 
-process.env['TMPDIR'] = inject('runFolder')
+// Windows reads the last two.
+for (const name of ['TMPDIR', 'TEMP', 'TMP']) process.env[name] = inject('runFolder')
 // No test needs the authorities of this machine, and reading them can take each new process longer than all else.
 delete process.env['NODE_EXTRA_CA_CERTS']

@@ -16,6 +16,8 @@ import { crc32c, unmask } from './crc32c.ts'
 import { fragmentsOf, readManifest } from './level-log.ts'
 import { VarintReader } from './varint.ts'
 
+/** LevelDB ignores other files with this ending, such as the `._000006.log` of macOS. */
+const LOG_NAME = /^\d+\.log$/
 /** A table ends with the block handles of its two indexes, padding, and a magic number. */
 const FOOTER_BYTES = 48
 const MAGIC = 0xdb4775248b80fb57n
@@ -28,7 +30,7 @@ export async function checkFiles(directory: string): Promise<void> {
   if (!/^MANIFEST-\d+$/.test(current)) throw new Malformed('CURRENT names no manifest')
   const live = await checkFile(directory, current, readManifest)
   if (live === undefined) throw new Malformed(`${current} is missing`)
-  const logs = (await readdir(directory)).filter((name) => name.endsWith('.log'))
+  const logs = (await readdir(directory)).filter((name) => LOG_NAME.test(name))
   if (live.log > 0 && !logs.includes(`${numbered(live.log)}.log`)) {
     throw new Malformed(`${numbered(live.log)}.log is missing`)
   }

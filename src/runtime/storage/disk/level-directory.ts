@@ -29,10 +29,19 @@ export interface DirectoryOptions extends Partial<Owner> {
   readonly directory: string
 }
 
+/** The files that LevelDB leaves if it is stopped before it has created a database. */
+const BEFORE_FIRST_WRITE = /^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-000001|000001\.dbtmp)$/
+
 /**
- * The files that LevelDB leaves if it is stopped before it has created a database; `lost+found` is the file system's.
+ * What file systems, file managers and Git put into an empty directory. Any other file may be the user's, and a data directory is
+ * moved and erased as a whole.
  */
-const BEFORE_FIRST_WRITE = /^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-000001|000001\.dbtmp|lost\+found)$/
+const OF_THE_SYSTEM = [
+  /^(lost\+found|\.snapshot|\.zfs|@eaDir|\.directory|\.Trash-\d+|\.nfs[\da-f]+)$/,
+  /^(\._.*|\.DS_Store|\.localized|\.fseventsd|\.Spotlight-V100|\.Trashes|\.TemporaryItems|\.metadata_never_index|Icon\r)$/,
+  /^(Thumbs\.db|desktop\.ini|System Volume Information|\$RECYCLE\.BIN)$/i,
+  /^\.(gitignore|gitkeep|keep)$/,
+]
 
 /** The size of each of LevelDB's two write buffers, and of a table in level 0. A start after a crash replays as much. */
 const WRITE_BUFFER_BYTES = 4 * 1024 * 1024
@@ -180,7 +189,7 @@ export function unusable(directory: string, error: unknown): string {
 
 /** Whether nothing was ever stored here. Refuses a directory that is neither empty nor a complete database. */
 async function isFresh(directory: string): Promise<boolean> {
-  const names = await readdir(directory)
+  const names = (await readdir(directory)).filter((name) => !OF_THE_SYSTEM.some((pattern) => pattern.test(name)))
   if (names.every((name) => BEFORE_FIRST_WRITE.test(name))) return true
   if (!names.includes('CURRENT')) {
     const others = names.filter((name) => !BEFORE_FIRST_WRITE.test(name)).slice(0, 3)

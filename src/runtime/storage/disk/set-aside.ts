@@ -1,7 +1,8 @@
 /** Moves a data directory out of the way without changing anything in it, finds such directories, and deletes them. */
 import { readdirSync } from 'node:fs'
-import { rename, rm, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { removeFile, renameFile } from '../../system/busy-files.ts'
 import { lockOrRefuse, refuse } from './level-directory.ts'
 
 const NAMES_MAX = 1_000
@@ -35,9 +36,9 @@ export function setAsideFrom(directory: string): readonly string[] {
 /** Deletes a directory. It is renamed first, so that a crash leaves nothing that looks like damaged data. */
 export async function erase(directory: string): Promise<void> {
   const doomed = `${resolve(directory).replace(/\.older-copy-\d+$/, '')}.older-copy-erased`
-  await rm(doomed, { recursive: true, force: true })
-  if (await isThere(directory)) await rename(directory, doomed)
-  await rm(doomed, { recursive: true, force: true })
+  await removeFile(doomed)
+  if (await isThere(directory)) await renameFile({ from: directory, to: doomed })
+  await removeFile(doomed)
 }
 
 async function renameAside(from: string): Promise<string> {
@@ -45,7 +46,7 @@ async function renameAside(from: string): Promise<string> {
     const to = `${from}.older-copy-${number}`
     if (await isThere(to)) continue
     try {
-      await rename(from, to)
+      await renameFile({ from, to })
       return to
     } catch (error) {
       throw refuse(

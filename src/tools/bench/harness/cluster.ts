@@ -2,10 +2,11 @@
  * Clusters to measure: replicas as processes on loopback, and clients of them in this process.
  */
 import { rmSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { prepareNode } from '../../../api/node/open-node.ts'
 import { connect, type Client, type ClientOptions, type Node } from '../../../index.ts'
+import { removeFile } from '../../../runtime/system/busy-files.ts'
 import { Child } from '../../processes/child.ts'
 import type { OpenReplica, ReplicaQuestion } from './replica-process.ts'
 import path from 'node:path'
@@ -39,12 +40,12 @@ export async function temporaryDirectory(): Promise<string> {
 }
 
 export async function removeDirectory(directory: string): Promise<void> {
-  await rm(directory, { recursive: true, force: true })
+  await removeFile(directory)
   directories.delete(directory)
 }
 
 process.on('exit', () => {
-  for (const directory of directories) rmSync(directory, { recursive: true, force: true })
+  for (const directory of directories) rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
 })
 
 export class Cluster {
@@ -106,7 +107,7 @@ export class Cluster {
   /** Starts a replica again that was killed, at its address and with its data, unless it is wiped. */
   async restart(id: string, { isWiped = false }: { readonly isWiped?: boolean } = {}): Promise<void> {
     const { dataDir } = this.#questionOf(id)
-    if (isWiped && dataDir !== undefined) await rm(dataDir, { recursive: true, force: true })
+    if (isWiped && dataDir !== undefined) await removeFile(dataDir)
     const child = replicaProcess(id)
     this.#children.set(id, child)
     const port = Number(new URL(this.#urls[id] as string).port)

@@ -120,6 +120,27 @@ describe('whose a data directory is', () => {
     await expect(openIn(directory)).rejects.toEqual(refusal(/of another program/))
   })
 
+  it.for(['.DS_Store', '._CURRENT', 'Thumbs.db', 'desktop.ini', '.gitkeep'])(
+    'a directory with only %s: counts as empty',
+    async (name) => {
+      const directory = await newDirectory()
+      await writeFile(join(directory, name), 'words')
+      await (await openIn(directory)).close()
+      expect(await readFile(join(directory, name), 'utf8')).toBe('words')
+    },
+  )
+
+  it.for(['._000006.log', '000006 2.log', 'server.log', '._000005.ldb', '._commits-1', '.DS_Store'])(
+    'a file %s beside the data: is ignored',
+    async (name) => {
+      const directory = await filled()
+      await writeFile(join(directory, name), Buffer.alloc(4_096, 'no log'))
+      const storage = await openIn(directory)
+      expect(KEYS.filter((key) => storage.read(KEYSPACE, key) === undefined)).toEqual([])
+      await storage.close()
+    },
+  )
+
   it('a directory with other files: is refused, and they stay', async () => {
     const directory = await newDirectory()
     await writeFile(join(directory, 'thesis.txt'), 'words')
