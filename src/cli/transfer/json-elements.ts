@@ -1,5 +1,5 @@
 /**
- * Splits a JSON text that is too large to parse at once into the elements of its lists, each with its line. Parts stay
+ * Splits a JSON text that is too large to parse at once into the elements of its lists, or into its objects, each with its line. Parts stay
  * text, with their numbers as written, so that the caller can refuse those that would be rounded.
  */
 import { Tokenizer, TokenParser, TokenType, type ParsedTokenInfo } from '@streamparser/json'
@@ -17,8 +17,16 @@ const DEPTH_MAX = 10_000
 const CHARS_PER_TOKEN = 4
 
 /** The elements of a list; of an object, the elements of the fields that are lists, and the other fields whole. */
-export async function* partsOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
-  const splitter = new Splitter(charsMax)
+export function partsOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
+  return split(pieces, new Splitter(charsMax, 'elements'))
+}
+
+/** Values that follow each other without a list around them, each on any number of lines, as `jq` prints them. */
+export function valuesOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
+  return split(pieces, new Splitter(charsMax, 'values'))
+}
+
+async function* split(pieces: AsyncIterable<string>, splitter: Splitter): AsyncGenerator<readonly JsonPart[]> {
   try {
     for await (const piece of pieces) {
       splitter.write(piece)
@@ -39,6 +47,7 @@ class Splitter extends Tokenizer {
   readonly parts: JsonPart[] = []
   line = 1
   readonly #charsMax: number
+  readonly #into: 'elements' | 'values'
   /** Validates the tokens around the parts, with a `null` for each part. */
   readonly #frame = new TokenParser({ paths: [], keepStack: false, separator: '' })
   /** The brackets around the parts. */
@@ -50,12 +59,13 @@ class Splitter extends Tokenizer {
   /** Characters since the end of the last part. */
   #chars = 0
 
-  constructor(charsMax: number) {
+  constructor(charsMax: number, into: 'elements' | 'values') {
     super({ stringBufferSize: 64 * 1024 })
     // The tokenizer's decoder drops a leading U+FEFF from strings, and has no option to keep it.
     const strings = Reflect.get(this, 'bufferedString') as { decoder: unknown }
     strings.decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
     this.#charsMax = charsMax
+    this.#into = into
   }
 
   override write(piece: string): void {
@@ -68,7 +78,8 @@ class Splitter extends Tokenizer {
   }
 
   override end(): void {
-    if (this.#open.length > 0) throw faultAt(this.line, 'the file ends before its JSON does: it is cut off')
+    if (this.#open.length > 0 || this.#part !== undefined)
+      throw faultAt(this.line, 'the file ends before its JSON does: it is cut off')
     super.end()
   }
 
@@ -84,7 +95,7 @@ class Splitter extends Tokenizer {
     const isInList = this.#open.at(-1) === TokenType.LEFT_BRACKET
     if (this.#part === undefined && !closes && token !== TokenType.COMMA && token !== TokenType.COLON) {
       const isField = this.#previous === TokenType.COLON && token !== TokenType.LEFT_BRACKET
-      if (isInList || isField) this.#part = { line: this.line, tokens: [], depth: 0 }
+      if (isInList || isField || this.#into === 'values') this.#part = { line: this.line, tokens: [], depth: 0 }
       else if (this.#open.length === 0 && !opens) throw faultAt(this.line, 'a value is outside the list')
       else if (token === TokenType.STRING) this.#field = value as string
     }

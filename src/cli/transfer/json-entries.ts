@@ -5,7 +5,7 @@ import { parseValue } from '../../http/json/json-value.ts'
 import { decodeValue } from '../../api/values/value-codec.ts'
 import { entriesOf, keyFrom, type Incoming, type IncomingVersion, type ReadOptions } from './incoming.ts'
 import { faultAt, linesOf, type Line } from '../../runtime/system/text-file.ts'
-import { partsOf, type JsonPart } from './json-elements.ts'
+import { partsOf, valuesOf, type JsonPart } from './json-elements.ts'
 import { isItem, itemOf } from './dynamo-item.ts'
 import { checkJsonSize, JSON_CHARS_MAX } from './json-size.ts'
 
@@ -23,6 +23,9 @@ const SIBLINGS_ROOM = 4
 /** The start of an etcd response. `etcdEntry` checks the rest. */
 const ETCD =
   /^\{\s*(?:"(?:count|more)"\s*:\s*\w+\s*,\s*)*(?:"kvs"\s*:\s*\[|"header"\s*:\s*\{\s*"(?:cluster_id|member_id|revision|raft_term)")/
+
+/** A line that opens an object, a list or a further field, and one after it that goes on with it. JSON Lines have no such pair. */
+const INDENTED = /[{[,][ \t]*[\r\n]\s*"/
 
 /**
  * The first entry determines the format, and every further entry must have the same shape.
@@ -51,7 +54,8 @@ export function jsonEntries(
       return format === 'consul' ? pairOf(part, 'consul', options) : entryOf(part)
     })
   }
-  return entriesOf(linesOf(text, Math.min(SIBLINGS_ROOM * entryCharsMax, JSON_CHARS_MAX)), (part) => {
+  const split = INDENTED.test(head) ? valuesOf : linesOf
+  return entriesOf<Line>(split(text, Math.min(SIBLINGS_ROOM * entryCharsMax, JSON_CHARS_MAX)), (part) => {
     format ??= isItem(parsed(part, JSON.parse)) ? 'dynamodb' : 'json'
     return format === 'dynamodb' ? dynamoEntry(part, options) : entryOf(part)
   })

@@ -11,9 +11,22 @@ import { encodingOf } from './text-encoding.ts'
 
 const CHUNK_BYTES = 256 * 1024
 /** Enough to detect compression and encoding. */
-const HEAD_BYTES = 4
+const HEAD_BYTES = 16
 const NEWLINE = 0x0a
 const LINE_END = /\r\n?|\n/
+
+/** The first bytes of files that are no text, in hexadecimal, and what to do with each kind. */
+const NO_TEXT: Readonly<Record<string, string>> = {
+  '504b0304': 'a ZIP archive, or a spreadsheet such as .xlsx, .ods or .numbers: unpack it, or save it as CSV',
+  d0cf11e0a1b11ae1: 'a document of Microsoft Office, such as .xls: save it as CSV',
+  '53514c69746520666f726d6174203300': 'a database of SQLite: export its table as CSV or JSON',
+  '5041523115': 'a Parquet file: convert it to CSV or JSON',
+  '255044462d': 'a PDF document: export its data as CSV or JSON',
+  '28b52ffd': 'compressed with zstd: unpack it, or compress it with gzip',
+  fd377a585a00: 'compressed with xz: unpack it, or compress it with gzip',
+  '425a683931415926': 'compressed with bzip2: unpack it, or compress it with gzip',
+  '377abcaf271c': 'a 7-Zip archive: unpack it',
+}
 
 export interface TextOptions {
   /** UTF-8 or UTF-16 by default. */
@@ -54,6 +67,7 @@ export async function* textOf(file: string, { encoding, otherwise }: TextOptions
   let line = 1
   let held = ''
   for await (const bytes of unzipped(bytesOf(file), () => line)) {
+    if (decoder === undefined) checkIsText(file, bytes)
     decoder ??= new TextDecoder(encoding ?? encodingOf(bytes), { fatal: true })
     let text: string
     try {
@@ -73,6 +87,12 @@ export async function* textOf(file: string, { encoding, otherwise }: TextOptions
   } catch {
     if (otherwise !== 'guess') throw faultAt(line, 'the file ends in the middle of a character')
   }
+}
+
+function checkIsText(file: string, head: Buffer): void {
+  const digits = head.toString('hex', 0, HEAD_BYTES)
+  const [, kind] = Object.entries(NO_TEXT).find(([start]) => digits.startsWith(start)) ?? []
+  if (kind !== undefined) throw invalid(`${file === '-' ? 'the input' : file} is ${kind}`)
 }
 
 /** The lines that are not empty. */

@@ -163,3 +163,48 @@ test('texts in a list: stay as they are, a byte-order mark and half a character 
   const text = JSON.stringify(Object.entries(entries).map(([key, value]) => ({ key, value })))
   expect((await read(text)).entries).toEqual(entries)
 })
+
+const PEOPLE = [
+  { key: 'a', value: { name: 'Zoë\n', tags: ['x', { deep: [] }] } },
+  { key: 'b', value: 2 },
+]
+
+test.for<[string, string, readonly number[]]>([
+  ['two spaces', PEOPLE.map((entry) => JSON.stringify(entry, undefined, 2)).join('\n'), [1, 13]],
+  [
+    'tabs, on Windows',
+    `\uFEFF${PEOPLE.map((entry) => JSON.stringify(entry, undefined, '\t')).join('\n\n')}\n`.replaceAll('\n', '\r\n'),
+    [1, 14],
+  ],
+  ['only the second', `${JSON.stringify(PEOPLE[0])}\n${JSON.stringify(PEOPLE[1], undefined, 1)}`, [1, 2]],
+])(
+  'objects that follow each other, indented by %s: are imported, each with its first line',
+  async ([, text, lines]) => {
+    expect(await read(text)).toEqual({ entries: { a: PEOPLE[0]?.value, b: 2 }, lines, problem: undefined })
+    expect((await read(text, { key: ['key'] })).entries).toEqual({ a: PEOPLE[0], b: PEOPLE[1] })
+  },
+)
+
+test.for([
+  ['{\n  "key": "b",\n  "value": [', /^line 7: the file ends before its JSON does/],
+  ['{\n  "key": "b"\n  "value": 2\n}', /^line 5: no valid JSON/],
+  ['{\n  "key": "b",\n  "value": 12345678901234567890\n}', /^line 5: .*12345678901234567890/],
+] as const)(
+  'an indented object, and then %j: the first is imported, and the fault is named',
+  async ([rest, problem]) => {
+    const found = await read(`{\n  "key": "a",\n  "value": 1\n}\n${rest}`)
+    expect(found.entries).toEqual({ a: 1 })
+    expect(found.problem).toMatch(problem)
+  },
+)
+
+test.for([
+  ['PK\u0003\u0004\u0014\0\u0006\0', /is a ZIP archive, or a spreadsheet such as \.xlsx.*save it as CSV$/],
+  ['\u00d0\u00cf\u0011\u00e0\u00a1\u00b1\u001a\u00e1', /such as \.xls: save it as CSV$/],
+  ['SQLite format 3\0', /is a database of SQLite/],
+  ['(\u00b5/\u00fd', /is compressed with zstd/],
+] as const)('a file that begins with %j: is named for what it is, also with an encoding', async ([head, problem]) => {
+  const bytes = Buffer.from(`${head}\u00ff\u00fe,\n`.repeat(4), 'latin1')
+  for (const options of [{}, { encoding: 'windows-1252' }])
+    expect((await read(bytes, options)).problem).toMatch(problem)
+})
