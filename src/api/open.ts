@@ -1,5 +1,6 @@
 /** `openNode` and `connect`: with the ids and addresses of the replicas, or with discovery. */
 import { checkObject } from '../core/base/shape.ts'
+import { checkLogger, log } from '../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from './discovery/connect.ts'
 import { usesDiscovery, type FleetOptions } from './discovery/fleet-options.ts'
 import { joinCluster } from './discovery/fleet-process.ts'
@@ -29,8 +30,15 @@ import { opening } from './node/opening.ts'
 export function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
   return opening(options, (given) => {
     checkObject(given, 'the argument with the options of a node')
+    warnOfUnused(given)
     return usesDiscovery(given) ? joinCluster(given) : openNamed(given).then((host) => Node.over(host))
   })
+}
+
+function warnOfUnused({ cacheBytesMax, dataDir, logger }: NodeOptions | FleetOptions): void {
+  if (cacheBytesMax === undefined || dataDir !== undefined || logger === undefined) return
+  checkLogger(logger)
+  log(logger, 'warn', 'quorate: cacheBytesMax is not used: without a dataDir, all data is in memory')
 }
 
 /**

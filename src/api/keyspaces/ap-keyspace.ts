@@ -43,7 +43,7 @@ import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, distinctKeys, gathered, guarded, runAll, type Many } from '../calls/many.ts'
 import { checkSession, type Session } from './session.ts'
 import { answered, called, isObserved, PassThrough, start, startAmong } from '../calls/tickets.ts'
-import { decodeValue, encodeValue } from '../values/value-codec.ts'
+import { decodeValue, encodeResult, encodeValue } from '../values/value-codec.ts'
 import { absenceOf, newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import { writeMany } from './write-many.ts'
 import {
@@ -251,7 +251,7 @@ export class ApKeyspace<V = unknown> {
       )
     }
     const made = await allowance.spentOn(() => change(value))
-    const bytes = checked(() => encodeValue(made, this.#config.limits.valueBytesMax))
+    const bytes = checked(() => encodeResult(made, this.#config.limits.valueBytesMax))
     const put = await this.#write(key, bytes, { context: entry.context, ...options, ...allowance.left }, entry)
     return this.#afterRead(put, entry, startedAtMs)
   }

@@ -56,7 +56,7 @@ import {
 } from './register.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
 import { TransactionCoding, Unchanged, unchanged, type TransactionChange } from '../values/transaction-values.ts'
-import { decodeValue, encodeValue } from '../values/value-codec.ts'
+import { decodeValue, encodeResult, encodeValue } from '../values/value-codec.ts'
 import { newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import {
   changes,
@@ -251,7 +251,7 @@ export class CpKeyspace<V = unknown> {
     const { valueBytesMax } = this.#config.limits
     return {
       decode: (value) => (value === null ? undefined : (decodeValue(value) as V)),
-      encode: (value) => encodeValue(value, valueBytesMax),
+      encode: (value) => encodeResult(value, valueBytesMax),
     }
   }
 

@@ -4,6 +4,7 @@
  */
 import path from 'node:path'
 import { bound, CallContext, inBackground } from '../../runtime/async-context.ts'
+import { checkTimers } from '../../runtime/system/fake-timers.ts'
 
 /** The functions that an opening calls. */
 const CALLED = ['discover', 'onWaiting']
@@ -25,6 +26,8 @@ export function opening<Options, Opened>(
       const dataDir = optionOf('dataDir')
       if (typeof dataDir === 'string' && dataDir !== '' && !path.isAbsolute(dataDir))
         replaced['dataDir'] = path.resolve(dataDir)
+      const timers = checkTimers()
+      if (timers !== undefined) await timers
       return await open(Object.keys(replaced).length === 0 ? options : { ...options, ...replaced })
     } finally {
       caller.end()

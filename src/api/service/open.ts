@@ -51,7 +51,7 @@ interface Plan {
   /** For a client: addresses of replicas without their ids. */
   readonly urls: readonly string[]
   readonly othersWithinMs: number | undefined
-  /** They name the variables that are unknown, or that the options have put out of use. */
+  /** They name the variables that are unknown, and the variables and options that have no effect. */
   readonly warnings: readonly string[]
 }
 
@@ -155,7 +155,7 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
   const settings = new Settings(REPLICA_SETTINGS, { flags: {}, env: rest })
   const options: AllOptions = { ...(await replicaOptions(settings, env)), ...withoutUndefined(given) }
   const unused = unusedVariables(env, overridden, 'the options of open() name the cluster')
-  const warnings = [...unknown.map(({ message }) => message), unused ?? []].flat()
+  const warnings = [...unknown.map(({ message }) => message), unused ?? [], unusedPath(options)].flat()
   const plan = { options, urls: [], othersWithinMs: othersMsOf(settings), warnings }
   const named = listIn(rest, 'QUORATE_REPLICAS')
   if (named.length === 0) return plan
@@ -173,6 +173,12 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
   }
   const { replicas, urls } = parseSeeds(named, 'QUORATE_REPLICAS')
   return { ...plan, options: { ...options, replicas }, urls }
+}
+
+/** With `discover`, an `id` or `replicas`, such a `path` is refused. */
+function unusedPath({ path: given, server, discover, id, replicas }: AllOptions): readonly string[] {
+  if (given === undefined || (server ?? discover ?? id ?? replicas) !== undefined) return []
+  return ['path is not used: it is the URL path on a `server` of the application. The folder for the data is `dataDir`']
 }
 
 function asSettings(given: OpenOptions): GivenSettings {

@@ -53,6 +53,15 @@ export function encodeValue(value: unknown, sizeBytesMax: number): Uint8Array {
   return bytes
 }
 
+/** As `encodeValue`, for the result of an update's function. */
+export function encodeResult(value: unknown, sizeBytesMax: number): Uint8Array {
+  if (value !== undefined) return encodeValue(value, sizeBytesMax)
+  throw invalid(
+    'a value is undefined, since the function of the update returned nothing: return the new value, also if the function has ' +
+      'changed its argument. To remove the key, call delete',
+  )
+}
+
 /** A snapshot of the value, for `encodeValue` only. One that cannot be stored is returned as it is, for its write to refuse. */
 export function copyOfValue<V>(value: V, sizeBytesMax: number): V {
   try {

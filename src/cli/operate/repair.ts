@@ -50,7 +50,7 @@ async function runRepair(input: Input, output: Output): Promise<void> {
   const unused = ['QUORATE_REPLICAS', 'QUORATE_DISCOVER'].find((name) => listIn(environment(), name).length > 0)
   if (unused !== undefined && named.length === 0)
     process.stderr.write(`quorate: warning: ${unused} is not used: name the replicas of that cluster with --http\n`)
-  const urls = named.length > 0 ? named.map((url) => url.replace(/[?#].*/s, '')) : await discover(portOf(input))
+  const urls = named.length > 0 ? named.map((url) => url.replace(/[?#].*/s, '')) : await discover(portOf(input), unused)
   const failed: string[] = []
   for (const url of urls) {
     const replicas = await repairThrough(url, output)
@@ -104,8 +104,12 @@ function textOf(url: string, replicas: Readonly<Record<string, ExchangeSummary>>
 }
 
 /** The HTTP addresses of the replicas of `quorate start`, or of the single replica on this port. */
-async function discover(port: number): Promise<readonly string[]> {
-  const advice = 'Start a cluster with quorate start, or name the replicas with --http http://host:port …'
+async function discover(port: number, unusedVariable: string | undefined): Promise<readonly string[]> {
+  const advice =
+    unusedVariable === undefined
+      ? 'Start a cluster with quorate start, or name the replicas with --http http://host:port …'
+      : `A repair needs the HTTP servers of the replicas, which ${unusedVariable} does not name: ` +
+        'give them with --http http://host:port …, or call repair() on a node'
   const { role, processes = {} } = await statusAt(port, advice)
   if (role === 'node') return [`http://127.0.0.1:${port}`]
   const sides = Object.values(processes as Readonly<Record<string, { readonly http?: string }>>)

@@ -15,10 +15,19 @@ export function isFake(timer: Function): boolean {
   return 'clock' in timer || '_isMockFunction' in timer || timer.name.startsWith('bound ')
 }
 
+/** For each timer below: whether it has no genuine function yet. */
+const lacking: (() => boolean)[] = []
+
+/** Whether timers were fake when this module was loaded, and still are. */
+export function hasOnlyFakes(): boolean {
+  return lacking.some((isLacking) => isLacking())
+}
+
 /** Calls the function that the holder has now, or the last genuine one while that is a fake. */
 function genuine<Holder, Name extends keyof Holder>(holder: Holder, name: Name): Holder[Name] {
   type Timer = (...given: unknown[]) => unknown
   let known = holder[name] as Timer
+  if (isFake(known)) lacking.push(() => isFake(known) && isFake(holder[name] as Timer))
   const call: Timer = (...given) => {
     const present = holder[name] as Timer
     if (present !== known && !isFake(present)) known = present

@@ -71,7 +71,9 @@ export function checkShared(given: {
   const { server, path, listen } = given
   if (server === undefined) {
     if (path === undefined) return
-    throw invalid('path is only for a node with a `server` of the application: leave it out, or give the server too')
+    throw invalid(
+      'path is only for a node with a `server` of the application: leave it out, or give the server too. The folder for the data is `dataDir`',
+    )
   }
   if (listen !== undefined) {
     throw invalid('listen and server exclude each other: a node has a port of its own, or a path of a server')

@@ -295,6 +295,9 @@ describe('keys', () => {
         code: 0,
         stderr: expect.stringContaining('QUORATE_DISCOVER is not used') as string,
       })
+      expect((await quorate(['repair', '--port', String(http.port), '--json'], elsewhere)).stdout).toContain(
+        'which QUORATE_DISCOVER does not name',
+      )
       expect((await quorate(['repair', '--http', http.url])).stderr).toContain('this process has no replica')
       expect((await quorate(['repair', '--port', String(http.port)])).stderr).toContain('is not quorate start')
     } finally {

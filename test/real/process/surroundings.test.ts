@@ -11,9 +11,9 @@ import { compiledFile } from '../../support/built-cli.ts'
 const newFolder = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-surroundings-'))
 const IMPORT = `const { open, openNode, startLocalCluster } = await import('${pathToFileURL(compiledFile('index.js')).href}')`
 
-/** Runs a program to its end, and returns what it has printed. `before` is a command of the shell. */
-async function printed(program: string, { cwd = newFolder(), before = ':', flags = [] as string[] } = {}) {
-  const args = [...flags, '--input-type=module', '-e', `${IMPORT}; ${program}`]
+/** Runs a program to its end, and returns what it has printed. `before` is a command of the shell, and `first` runs before the import. */
+async function printed(program: string, { cwd = newFolder(), before = ':', flags = [] as string[], first = '' } = {}) {
+  const args = [...flags, '--input-type=module', '-e', `${first}; ${IMPORT}; ${program}`]
   const command = ['-c', `${before}; exec "$0" "$@"`, process.execPath, ...args]
   const { stdout, stderr } = await promisify(execFile)('sh', command, { cwd })
   return { stdout: stdout.trim(), stderr }
@@ -53,6 +53,41 @@ test('calls end under fake timers, and afterwards', async () => {
     await cluster.close()`
   expect((await printed(program)).stdout).toBe('1,1\n2,2')
 })
+
+test('fake timers from before the import: opening names them, and works once they are off', async () => {
+  const first = `const { mock } = await import('node:test'); mock.timers.enable()`
+  const program = `
+    console.log(await open().catch((error) => error.message))
+    mock.timers.reset()
+    const store = await open(); ${WRITE}`
+  expect((await printed(program, { first })).stdout).toMatch(/^fake timers were switched on before .*\ndone$/)
+})
+
+test('a fake setTimeout from before the import: calls end, and a warning names it', async () => {
+  const first = `const { mock } = await import('node:test'); mock.timers.enable({ apis: ['setTimeout'] })`
+  const program = `const store = await open(); await store.map('m').set('k', 1); console.log('done'); process.exit()`
+  const { stdout, stderr } = await printed(program, { first })
+  expect([stdout, stderr.includes('QuorateWarning: fake timers were switched on')]).toEqual(['done', true])
+})
+
+test.for([
+  [`open({ path: 'data' })`, 'path is not used'],
+  [`openNode({ id: 'a', cacheBytesMax: 2 ** 24, logger: console })`, 'cacheBytesMax is not used'],
+] as const)('%s: opens, and warns that %s', async ([opening, warning]) => {
+  const { stdout, stderr } = await printed(`const store = await ${opening}; ${WRITE}`)
+  expect([stdout.endsWith('done'), stderr.includes(warning)]).toEqual([true, true])
+})
+
+test.for(['', `await store.map('rows').set('first', 1)`])(
+  'a burst of writes, each through a new handle, after "%s": fits a small heap',
+  async (before) => {
+    const program = `
+      const store = await openNode({ id: 'a' }); ${before}
+      await Promise.allSettled(Array.from({ length: 20_000 }, (_, at) => store.map('rows').set('row-' + at, 1)))
+      ${WRITE}`
+    expect((await printed(program, { flags: ['--max-old-space-size=160'] })).stdout).toBe('done')
+  },
+)
 
 test('the thread for flushes has ended when close resolves, and has never listened to the output', async () => {
   const program = `

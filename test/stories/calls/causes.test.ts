@@ -127,3 +127,14 @@ describe('calls that need every replica', () => {
     expect(error.message).toContain('needs 3 of 3, has 2')
   })
 })
+
+test.for(['ap', 'cp'] as const)(
+  'an update of a map with mode %s whose function has no return: says so, and writes nothing',
+  async (mode) => {
+    const carts = (await start({ replicas: 1 })).store.map('carts', { mode })
+    await carts.set('alice', ['milk'])
+    const { message } = await errorOf(carts.update('alice', (cart) => void (cart as string[]).push('tea')))
+    expect(message).toContain('the function of the update returned nothing')
+    expect(await carts.get('alice')).toEqual(['milk'])
+  },
+)
