@@ -9,7 +9,7 @@ import type { PutResult } from '../../core/ap/put.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import type { Repair } from '../../core/model/options/options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
-import type { GetCall, PutCall } from '../../core/requests/coordinator-calls.ts'
+import type { Exposure, GetCall, PutCall } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { OperationId } from '../../core/requests/operation-name.ts'
 import { Entry, Put, liveValueOf } from './entry.ts'
@@ -46,7 +46,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   readonly repair: Repair | undefined
   readonly maxStaleMs: number | undefined
   readonly atLeast: CausalContext | undefined
-  readonly exposedIn: number | undefined
+  readonly exposedIn: Exposure | undefined
   readonly #session: Session | undefined
   readonly #resolve: ((siblings: V[]) => V) | undefined
   readonly #reading: Reading<V, Out>
@@ -128,8 +128,7 @@ export class ApPut extends Finisher<Put> implements PutCall {
   }
 
   override finish(result: PutResult): Put {
-    const place = { keyspace: this.keyspace.name, key: this.key }
-    this.#session?.see(place.keyspace, place.key, result.context, result.receipt)
-    return new Put(result, place)
+    this.#session?.wrote(this, result)
+    return new Put(result, { keyspace: this.keyspace.name, key: this.key })
   }
 }

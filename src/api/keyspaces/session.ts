@@ -6,7 +6,7 @@
  * session has seen. `token` carries a session to another process.
  *
  * A key that no replica has was deleted and collected, or it is lost. To tell which, the session notes the layout under which it has
- * seen a state that only a minority had (`Receipt.exposedIn`).
+ * seen a state that only a minority had (`Receipt.exposedIn`), and when its values expire: from then on their loss hides nothing.
  */
 import { randomBytes } from 'node:crypto'
 import { Packr } from 'msgpackr'
@@ -24,6 +24,9 @@ import {
 import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
 import { contextToken, parseContextToken } from './context-token.ts'
 import { ownText } from '../../core/base/own-text.ts'
+import type { PutResult } from '../../core/ap/put.ts'
+import type { Exposure, PutCall } from '../../core/requests/coordinator-calls.ts'
+import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 
 const KEYS_MAX = 10_000
 const ID_BYTES = 6
@@ -34,8 +37,14 @@ const SAFE = { exposedIn: undefined }
 
 interface Seen {
   context: CausalContext
+  /** The earliest layout under which a part of the context was last known to be on a minority only. */
   exposedIn: number | undefined
+  /** From this time on that state has no value, in Unix milliseconds. */
+  endsAtMs: number
 }
+
+/** @internal What a session notes of a write. */
+export type Written = Pick<PutCall, 'keyspace' | 'key' | 'value' | 'ttlMs' | 'expires'>
 
 /**
  * A session remembers what its calls have read and written, so that its later reads of a key never return an older state of that
@@ -60,19 +69,19 @@ export class Session {
     for (const [name, context] of seen) {
       const ref = partsOf(name)
       if (ref.keyspace === '') continue
-      this.see(ref.keyspace, ref.key, parseContextToken(context, ref), { exposedIn: exposures.get(hashString(name)) })
+      this.see(ref.keyspace, ref.key, parseContextToken(context, ref), exposures.get(hashString(name)) ?? SAFE)
     }
   }
 
   /** The session's state, as text for another process. It grows with the number of keys that were used. */
   get token(): string {
     const seen: Pair[] = []
-    const exposures = new Map<number, number>()
+    const exposures: Exposures = new Map()
     for (const [keyspace, keys] of this.#seen) {
-      for (const [key, { context, exposedIn }] of keys) {
+      for (const [key, { context, exposedIn, endsAtMs }] of keys) {
         const name = `${keyspace}/${key}`
         seen.push([name, contextToken(context, { keyspace, key })])
-        if (exposedIn !== undefined) expose(exposures, hashString(name), exposedIn)
+        if (exposedIn !== undefined) expose(exposures, hashString(name), { exposedIn, endsAtMs })
       }
     }
     if (exposures.size > 0) seen.push(pairOf(exposures))
@@ -84,9 +93,10 @@ export class Session {
     return this.#seen.get(keyspace)?.get(key)?.context
   }
 
-  /** @internal The earliest layout under which a part of the key's context was last known to be on a minority only. */
-  exposedIn(keyspace: string, key: string): number | undefined {
-    return this.#seen.get(keyspace)?.get(key)?.exposedIn
+  /** @internal */
+  exposedIn(keyspace: string, key: string): Exposure | undefined {
+    const seen = this.#seen.get(keyspace)?.get(key)
+    return seen?.exposedIn !== undefined && seen.endsAtMs <= wallClockMs() ? 'expired' : seen?.exposedIn
   }
 
   /**
@@ -97,24 +107,38 @@ export class Session {
     keyspace: string,
     key: string,
     context: CausalContext,
-    receipt?: { readonly exposedIn?: number | undefined },
+    receipt?: { readonly exposedIn?: number | undefined; readonly endsAtMs?: number },
   ): void {
     let keys = this.#seen.get(keyspace)
     if (keys === undefined) {
       keys = new Map()
       this.#seen.set(keyspace, keys)
     }
-    const [seen, exposedIn] = [keys.get(key), receipt?.exposedIn]
+    const [seen, exposedIn, endsAtMs] = [keys.get(key), receipt?.exposedIn, receipt?.endsAtMs ?? Infinity]
     if (seen === undefined) {
       this.#keys++
-      keys.set(ownText(key), { context, exposedIn })
+      keys.set(ownText(key), { context, exposedIn, endsAtMs })
       return
     }
     const isAll = covers(context, seen.context)
     // What a majority once had stays safe, however few replicas a later read asks.
     const isSafe = seen.exposedIn === undefined && covers(seen.context, context)
     if (receipt !== undefined && !isSafe) seen.exposedIn = isAll ? exposedIn : earlierOf(seen.exposedIn, exposedIn)
+    if (!covers(seen.context, context)) seen.endsAtMs = isAll ? endsAtMs : Math.max(seen.endsAtMs, endsAtMs)
+    else if (isAll) seen.endsAtMs = Math.min(seen.endsAtMs, endsAtMs)
     seen.context = isAll ? context : joinContexts(seen.context, context)
+  }
+
+  /** @internal Notes the result of a write. A `ttlMs` is counted from now, which is later than the write has counted it. */
+  wrote({ keyspace, key, value, ttlMs = keyspace.ttlMs, expires }: Written, { context, receipt }: PutResult): void {
+    const endsAtMs = value === null ? 0 : (expires ?? wallClockMs() + (ttlMs ?? Infinity))
+    this.see(keyspace.name, key, context, { exposedIn: receipt.exposedIn, endsAtMs })
+  }
+
+  /** @internal Takes over what another session has seen of a key. */
+  follow(other: Session | undefined, keyspace: string, key: string): void {
+    const seen = other === undefined ? undefined : other.#seen.get(keyspace)?.get(key)
+    if (seen !== undefined) this.see(keyspace, key, seen.context, seen)
   }
 
   /**
@@ -124,9 +148,9 @@ export class Session {
   read(keyspace: string, key: string, { record, receipt }: GetResult, required: CausalContext | undefined): void {
     const [seen, context] = [this.#seen.get(keyspace)?.get(key), contextOf(record)]
     if (seen !== undefined && seen.context === required && !covers(context, required)) seen.context = EMPTY_CONTEXT
+    const endsAtMs = endOf(record)
     // The loss of a tombstone hides nothing: a value that it has deleted would still show that it is missing.
-    const hasValue = versionsOf(record).some(({ value }) => value !== null)
-    this.see(keyspace, key, context, hasValue ? receipt : SAFE)
+    this.see(keyspace, key, context, endsAtMs === 0 ? SAFE : { exposedIn: receipt.exposedIn, endsAtMs })
   }
 
   /** @internal Whether the session has seen a write in a keyspace. */
@@ -153,6 +177,14 @@ export function checkSession(session: unknown): Session {
   throw invalid(`session is ${shown(session)}: use one from store.session()`)
 }
 
+/** The time from which a record has no value, in Unix milliseconds. 0 if it has only tombstones. */
+function endOf(record: GetResult['record']): number {
+  let endsAtMs = 0
+  for (const { value, expires = Infinity } of versionsOf(record))
+    if (value !== null) endsAtMs = Math.max(endsAtMs, expires)
+  return endsAtMs
+}
+
 function earlierOf(one: number | undefined, other: number | undefined): number | undefined {
   return one === undefined ? other : Math.min(one, other ?? one)
 }
@@ -170,26 +202,35 @@ function full(): QuorateError {
 type Pair = readonly [name: string, context: string]
 type Pairs = readonly Pair[]
 
-/** Of two keys with one hash, the earlier layout counts for both. */
-function expose(exposures: Map<number, number>, hash: number, layoutNumber: number): void {
-  exposures.set(hash, Math.min(layoutNumber, exposures.get(hash) ?? Infinity))
+/** By the hash of a key's name. */
+type Exposures = Map<number, { readonly exposedIn: number; readonly endsAtMs: number }>
+
+/** Of two keys with one hash, the earlier layout and the later end count for both. */
+function expose(exposures: Exposures, hash: number, risk: { exposedIn: number; endsAtMs: number }): void {
+  const { exposedIn, endsAtMs } = exposures.get(hash) ?? risk
+  exposures.set(hash, { exposedIn: Math.min(exposedIn, risk.exposedIn), endsAtMs: Math.max(endsAtMs, risk.endsAtMs) })
 }
 
 /**
- * The exposed keys of a token, as `hash:layout` in the name of a key without a keyspace. Earlier releases take that for an ordinary key,
- * and pass it on.
+ * The exposed keys of a token, as `hash:layout` or `hash:layout:end` in the name of a key without a keyspace. Releases before 0.6.0
+ * take that for an ordinary key, and pass it on. Release 0.6.0 ignores the end.
  */
-function pairOf(exposures: ReadonlyMap<number, number>): Pair {
-  const key = [...exposures].map((numbers) => numbers.map((number) => number.toString(36)).join(':')).join()
+function pairOf(exposures: Exposures): Pair {
+  const entries = [...exposures].map(([hash, { exposedIn, endsAtMs }]) => {
+    const numbers = [hash, exposedIn, Math.ceil(endsAtMs)].filter((number) => number !== Infinity)
+    return numbers.map((number) => number.toString(36)).join(':')
+  })
+  const key = entries.join()
   return [`/${key}`, contextToken(EMPTY_CONTEXT, { keyspace: '', key })]
 }
 
-function exposuresIn(seen: Pairs): ReadonlyMap<number, number> {
-  const exposures = new Map<number, number>()
+function exposuresIn(seen: Pairs): Exposures {
+  const exposures: Exposures = new Map()
   for (const entry of seen.flatMap(([name]) => (name.startsWith('/') ? name.slice(1).split(',') : []))) {
-    const [hash = NaN, layoutNumber = NaN] = entry.split(':').map((digits) => Number.parseInt(digits, 36))
-    if (Number.isNaN(hash + layoutNumber)) throw notValid()
-    expose(exposures, hash, layoutNumber)
+    const numbers = entry.split(':').map((digits) => Number.parseInt(digits, 36))
+    const [hash = NaN, exposedIn = NaN, endsAtMs = Infinity] = numbers
+    if (Number.isNaN(hash + exposedIn + endsAtMs)) throw notValid()
+    expose(exposures, hash, { exposedIn, endsAtMs })
   }
   return exposures
 }

@@ -16,7 +16,7 @@ import { checked, keeping, type Allowance, type CallOptions, type Lifetime } fro
 import { functionsEndAtMs, QueuedCall, until, type CallQueue } from '../calls/call-queues.ts'
 import { Entry, liveValueOf } from '../keyspaces/entry.ts'
 import type { Session } from '../keyspaces/session.ts'
-import { decodeValue, encodeValue } from '../values/value-codec.ts'
+import { decodeValue, encodeResult } from '../values/value-codec.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
 import type { MapChange } from './map.ts'
 import { nextTurn, performance, sleep } from '../../runtime/system/timers.ts'
@@ -122,7 +122,7 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
       }
       for (const { call, result } of results) {
         const { keyspace, key, session: own } = call.#plan
-        own?.see((keyspace as Keyspace).name, key, write.context, write.receipt)
+        own?.wrote({ keyspace: keyspace as Keyspace, key, value: bytes, ...lifetime }, write)
         if ('error' in result) call.reject(result.error)
         else call.#succeed({ value: result.value, read: basis.receipt, write: write.receipt }, this)
       }
@@ -221,7 +221,7 @@ export class FoldedUpdate<V, Plan extends UpdatePlan> extends QueuedCall<Updated
   }
 
   #encoded(value: V): Computed<V> {
-    return { value, bytes: checked(() => encodeValue(value, this.#steps.valueBytesMax)) }
+    return { value, bytes: checked(() => encodeResult(value, this.#steps.valueBytesMax)) }
   }
 }
 

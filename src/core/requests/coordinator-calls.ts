@@ -24,14 +24,19 @@ interface KeyCall extends CallBase {
   readonly level?: Level | undefined
 }
 
+/**
+ * How the state in `atLeast` can have been lost: `Receipt.exposedIn` of the call in which the session has seen it, or `expired` if it
+ * has no value any more.
+ */
+export type Exposure = number | 'expired'
+
 export interface GetCall extends KeyCall {
   readonly kind: 'get'
   /** With it the host passes the call to bounded-reads.ts. */
   readonly maxStaleMs?: number | undefined
   readonly repair?: Repair | undefined
   readonly atLeast?: CausalContext | undefined
-  /** As in `GetPlan`. */
-  readonly exposedIn?: number | undefined
+  readonly exposedIn?: Exposure | undefined
   /**
    * For the read of an update. The quorum includes the coordinating replica of `current` writes, and the result says
    * whether a repair found a further write.
@@ -191,6 +196,8 @@ export interface AlterCall extends CallBase {
   readonly wanted: KeyspaceDefinition
   /** Whether all keys were copied since all replicas had registered `present`. */
   readonly isCopied: boolean
+  /** As in `AlterPlan`. */
+  readonly ifUnclaimed?: boolean | undefined
 }
 
 export interface EnumerateCall extends CallBase {

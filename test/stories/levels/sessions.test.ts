@@ -257,3 +257,60 @@ test('a token with exposed keys has the form that 0.5.0 reads: an id, and pairs 
     expect([id.length, keyspaces, rest]).toEqual([8, ['drafts', ''], []])
     expect(rack.node('a').session(token).token).toBe(token)
   }))
+
+/** Pod c takes the work of a session, and is then killed and replaced. */
+async function beforeLostPod(
+  rack: Rack,
+  isCutOff: boolean,
+  work: (drafts: Drafts) => Promise<unknown>,
+): Promise<Drafts> {
+  await settledFleet(rack, 'abc')
+  await rack.node('c').map('drafts').setMany({ other: 'first', older: 'first' }, { level: 'all' })
+  if (isCutOff) rack.cutOff('c')
+  await sleep(3_000)
+  const token = await inSession(rack, 'c', work)
+  await sleep(1_000)
+  rack.crash('c')
+  await rack.fleet('d')
+  await sleep(20_000)
+  return draftsOf(rack, 'a', token)
+}
+
+const BRIEF = { ttlMs: 90_000 }
+
+test.for<[string, (drafts: Drafts) => Promise<unknown>]>([
+  ['set', (drafts) => drafts.set('mine', 'first', BRIEF)],
+  ['updated', (drafts) => drafts.update('mine', () => 'first', BRIEF)],
+  ['set and read', (drafts) => drafts.set('mine', 'first', BRIEF).then(() => drafts.get('mine'))],
+  ['set and deleted', (drafts) => drafts.set('mine', 'first').then(() => drafts.delete('mine'))],
+])('a key that the session has %s is gone by itself, and a pod was lost: it is read as absent', ([, work]) =>
+  inRack(SHORT_GRACE, async (rack) => {
+    const drafts = await beforeLostPod(rack, false, work)
+    await sleep(150_000)
+    expect(rack.node('a').status().reaping.erased).toBeGreaterThan(0)
+    expect(await answersOf(drafts, 'mine')).toEqual([undefined, ['older', 'other'], 'undefined.'])
+  }),
+)
+
+test('a write that expires is lost with its pod: reads fail until its time is over', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    const drafts = await beforeLostPod(rack, true, (own) => own.set('mine', 'first', BRIEF))
+    expect(await answersOf(drafts, 'mine')).toEqual(TIMEOUTS)
+    await sleep(90_000)
+    expect(await drafts.get('mine')).toBeUndefined()
+  }))
+
+test.for<[string, string, (drafts: Drafts) => Promise<unknown>]>([
+  ['has replaced a value that the others still have', 'older', (drafts) => drafts.set('older', 'second', BRIEF)],
+  [
+    'was replaced by one that stays',
+    'mine',
+    (drafts) => drafts.set('mine', 'first', BRIEF).then(() => drafts.set('mine', 'second')),
+  ],
+])('a lost write that expires %s: reads go on failing', ([, key, work]) =>
+  inRack(SHORT_GRACE, async (rack) => {
+    const drafts = await beforeLostPod(rack, true, work)
+    await sleep(150_000)
+    await expect(drafts.get(key)).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+  }),
+)
