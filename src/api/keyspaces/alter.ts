@@ -19,6 +19,8 @@ export interface Alteration {
   readonly wanted: KeyspaceDefinition
   /** Whether the same call has already changed `n`. */
   readonly hasMoved?: boolean
+  /** As in `AlterPlan`. */
+  readonly ifUnclaimed?: boolean
 }
 
 /** The most attempts to copy a key. */
@@ -26,7 +28,7 @@ const TRIES = 3
 
 /** Resolves to the definition that is finally registered. */
 export async function alter(alteration: Alteration, options: CallOptions): Promise<KeyspaceDefinition> {
-  const { wanted, config } = alteration
+  const { wanted, config, ifUnclaimed } = alteration
   const { signal, timeoutMs } = options
   let { present, hasMoved: hasBegun = false } = alteration
   const failed = (error: unknown): never => {
@@ -40,6 +42,7 @@ export async function alter(alteration: Alteration, options: CallOptions): Promi
       present,
       wanted,
       isCopied,
+      ifUnclaimed,
       timeoutMs,
     } as const
     const { definition, needsCopy } = await start(config.gate, call, signal).catch(failed)
@@ -50,18 +53,29 @@ export async function alter(alteration: Alteration, options: CallOptions): Promi
   }
 }
 
-/** Reads every key from all its replicas. Blocking repair leaves the value on an old and on a new write quorum. */
-async function copyKeys(alteration: Alteration, definition: KeyspaceDefinition, options: CallOptions): Promise<void> {
-  const { coordinator, config } = alteration
+type Scannable = Pick<KeyspaceConfig, 'gate' | 'name' | 'timeouts' | 'open'> & { readonly opened: () => Keyspace }
+
+/** What a scan needs of a keyspace for which there is no handle. */
+export function configOf(
+  { coordinator, config }: Pick<Alteration, 'coordinator' | 'config'>,
+  definition: KeyspaceDefinition,
+): Scannable {
   const keyspace = coordinator.keyspace({ definition, repair: undefined, timeoutMs: undefined })
   const timeouts = { handleMs: keyspace.timeoutMs, storeMs: keyspace.timeoutMs }
-  const opened = {
-    ...config,
+  return {
+    gate: config.gate,
     timeouts,
     name: keyspace.name,
     open: () => Promise.resolve(keyspace),
     opened: () => keyspace,
   }
+}
+
+/** Reads every key from all its replicas. Blocking repair leaves the value on an old and on a new write quorum. */
+async function copyKeys(alteration: Alteration, definition: KeyspaceDefinition, options: CallOptions): Promise<void> {
+  const { config } = alteration
+  const opened = configOf(alteration, definition)
+  const keyspace = opened.opened()
   const all = { prefix: '', after: '', limit: Infinity }
   for await (const page of pagesOf(opened, all, { ...options, level: 'all' })) {
     let keys = page.map(({ key }) => key)

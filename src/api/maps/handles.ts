@@ -1,6 +1,7 @@
 /**
  * Creates the keyspace and map handles of one store. Handles with the same name and options share one registration, which is sent
  * with the first call; a handle without registered options sends it with its first write.
+ * A further handle with the same options costs only its own object (handle-cache.ts, map-binding.ts).
  * A handle asserts only the options that it names (core/model/options/named-options.ts).
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
@@ -41,6 +42,8 @@ import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { checkBound, checked, levelIn, type ApHandleOptions, type CallDefaults } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
+import { claim } from '../keyspaces/first-owner.ts'
+import { findMismatch } from '../../core/registry/mismatch.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
 import { OpeningOrder } from '../calls/opening-order.ts'
@@ -50,6 +53,9 @@ import { placementWarnings } from '../status/placement-warnings.ts'
 import { copyOfValue } from '../values/value-codec.ts'
 import { ApMap, type ApMapConfig } from './ap-map.ts'
 import { CpMap } from './cp-map.ts'
+import { FoldedChanges } from './folded-changes.ts'
+import { HandleCache, type Prepared } from './handle-cache.ts'
+import { MapBinding, type SharedBackend } from './map-binding.ts'
 import { MapMemory } from './map-memory.ts'
 import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
 import { typedKeyspace, type TypedKeyspaces } from './typed-keyspace.ts'
@@ -79,16 +85,31 @@ interface Request {
   readonly adopts?: true
   /** The definition to offer in place of the named options and the defaults. */
   readonly offer?: KeyspaceDefinition
+  /** Whether a read creates the keyspace, with options that no program has chosen. */
+  readonly isUnclaimed?: true
 }
 
 const NO_LOCAL_OPTIONS: LocalOptions = { repair: undefined, timeoutMs: undefined }
 
 /** The registration of one keyspace name with one set of options. */
 interface Opening {
-  readonly name: string
+  /** Equal for the openings of a name that differ only in options which are not registered. */
+  readonly asserted: string
   finder?: KeyspaceFinder
   opening: Promise<Keyspace> | undefined
   opened: Keyspace | undefined
+}
+
+/** The openings of one name, and the one that has opened last. */
+interface Openings {
+  readonly byOptions: Map<string, Opening>
+  latest: Opening | undefined
+}
+
+/** Makes the handles of one name and one set of options. Only `resolve` differs between them. */
+interface Maker<V = unknown> extends Prepared {
+  make(resolve: KeyspaceOptions<V>['resolve']): unknown
+  readonly backend?: SharedBackend<V>
 }
 
 /** The levels of the handles of one name, and the warnings that were logged for them. */
@@ -105,17 +126,22 @@ const OPENED_MAX = 256
 
 export class KeyspaceHandles {
   readonly #parts: HandleParts
-  readonly #openings = new Map<string, Opening>()
+  readonly #openings = new Map<string, Openings>()
+  readonly #mapMakers: HandleCache<Maker>
+  readonly #keyspaceMakers: HandleCache<Maker>
   /** State shared by all maps of a keyspace, by name. */
   readonly #maps = new Map<string, MapMemory>()
   #contexts: WriteContexts | undefined
   readonly #usages = new RecentMap<string, Usage>(USAGES_MAX)
   readonly #orders = new Map<string, WriteOrder>()
+  readonly #folds = new Map<string, FoldedChanges>()
   readonly #turns: OpeningOrder
   readonly #feeds: Feeds
 
   constructor(parts: HandleParts) {
     this.#parts = parts
+    this.#mapMakers = new HandleCache(parts.membership)
+    this.#keyspaceMakers = new HandleCache(parts.membership)
     this.#turns = new OpeningOrder(parts.gate, (name) => this.#orderOf(name))
     this.#feeds = new Feeds(parts.gate, { clusterId: parts.clusterId, epoch: parts.membership.epoch })
   }
@@ -123,10 +149,10 @@ export class KeyspaceHandles {
   /** The current definitions of the keyspaces that were opened and not dropped. */
   get opened(): readonly KeyspaceDefinition[] {
     const { coordinator } = this.#parts
-    const definitions = [...this.#openings.values()].flatMap(({ opened }) => {
+    return [...this.#openings.values()].flatMap(({ latest }) => {
+      const opened = latest?.opened
       return opened === undefined || coordinator.hasDropped(opened) ? [] : [coordinator.present(opened).definition]
     })
-    return [...new Map(definitions.map((definition) => [definition.name, definition])).values()]
   }
 
   /** The levels of this store's handles of a keyspace. `undefined` stands for the keyspace's own. */
@@ -144,13 +170,26 @@ export class KeyspaceHandles {
   }
 
   #warnOf(definition: KeyspaceDefinition): void {
-    const { membership, zone, notices } = this.#parts
-    const usage = this.#usages.get(definition.name)
-    if (usage === undefined) return
-    for (const warning of placementWarnings(definition, membership.layout, { levels: [...usage.levels], zone })) {
-      if (!usage.warnings.has(warning)) notices.warn(warning)
-      usage.warnings.add(warning)
-    }
+    const { membership, zone } = this.#parts
+    const levels = this.#usages.get(definition.name)?.levels
+    if (levels === undefined) return
+    for (const warning of placementWarnings(definition, membership.layout, { levels: [...levels], zone }))
+      this.#warnOnce(definition.name, warning)
+  }
+
+  #warnOnce(name: string, warning: string): void {
+    const warnings = this.#usages.get(name)?.warnings
+    if (warnings?.has(warning) === false) this.#parts.notices.warn(warning)
+    warnings?.add(warning)
+  }
+
+  /** A handle that names no mode, or no `conflicts`, can have options that are of no use in the map that it finds. */
+  #warnOfUnused({ name, mode, conflicts }: KeyspaceDefinition, given: Readonly<Record<string, unknown>>): void {
+    const unused =
+      mode === 'cp' ? ['resolve', 'readFirst', 'repair', 'strategy'] : conflicts === 'lww' ? ['resolve'] : []
+    const registered = mode === 'cp' ? "mode 'cp'" : "conflicts 'lww'"
+    for (const option of unused.filter((one) => given[one] !== undefined))
+      this.#warnOnce(name, `the option ${option} of map ${name} has no effect, since the map has ${registered}`)
   }
 
   /** Looks a name up in the registry. Registers nothing. */
@@ -163,24 +202,55 @@ export class KeyspaceHandles {
     name: string,
     options: AnyKeyspaceOptions<V> | TypedKeyspaceOptions | undefined,
   ): ApKeyspace<V> | CpKeyspace<V> | AnyTyped<V> {
+    const makers = this.#keyspaceMakers
+    const maker = makers.get(name, options) ?? makers.add(name, options, (copy) => this.#keyspaceMaker(name, copy))
+    return maker.make(resolveIn(options)) as ApKeyspace<V> | CpKeyspace<V> | AnyTyped<V>
+  }
+
+  #keyspaceMaker<V>(name: string, options: AnyKeyspaceOptions<V> | TypedKeyspaceOptions | undefined): Maker {
     checkName(name)
     this.#use(name, undefined)
-    if (options === undefined) return this.#ap<V>(withoutOptions(name, 'ap'), undefined)
-    if (isTyped(options)) return this.#typed<V>(this.#requestFor(name, options))
+    if (options === undefined) return this.#apMaker(withoutOptions(name, 'ap'))
+    if (isTyped(options)) return this.#typedMaker(this.#requestFor(name, options))
     checkObject(options, 'the argument with the options of a keyspace')
     checkMode(options.mode)
     const request = this.#requestFor(name, options)
-    return options.mode === 'cp' ? new CpKeyspace<V>(this.#config(request)) : this.#ap(request, options.resolve)
+    if (options.mode !== 'cp') return this.#apMaker(request)
+    const config = this.#config(request)
+    return { isCurrent: () => this.#isCurrent(config), make: () => new CpKeyspace(config) }
+  }
+
+  #apMaker(request: Request): Maker {
+    const config = { ...this.#config(request), resolve: undefined, session: undefined }
+    const make: Maker['make'] = (resolve) => new ApKeyspace(resolve === undefined ? config : { ...config, resolve })
+    return { isCurrent: () => this.#isCurrent(config), make }
+  }
+
+  #typedMaker(request: Request, defaults?: CallDefaults): Maker {
+    const { coordinator, gate, limits } = this.#parts
+    const { name, named } = request
+    const folds = this.#folds.get(name) ?? new FoldedChanges({ gate, order: this.#orderOf(name), ...limits })
+    this.#folds.set(name, folds)
+    const own = { type: named.type as Datatype, coordinator, turns: this.#turns, folds, session: undefined }
+    const config = { ...this.#config(request), ...own, ...defaults }
+    return { isCurrent: () => this.#isCurrent(config), make: () => typedKeyspace(config) }
+  }
+
+  #isCurrent(config: Pick<KeyspaceConfig, 'opened'> | undefined): boolean {
+    const keyspace = config?.opened()
+    return keyspace === undefined || !this.#parts.coordinator.hasDropped(keyspace)
   }
 
   async adopt<V>(name: string): Promise<ApKeyspace<V> | CpKeyspace<V> | undefined> {
     const definition = await this.registered(name)
-    if (definition?.mode !== 'cp') return definition && this.#ap<V>(withoutOptions(name, 'ap'), undefined)
+    if (definition?.mode !== 'cp')
+      return definition && (this.#apMaker(withoutOptions(name, 'ap')).make(undefined) as ApKeyspace<V>)
     return new CpKeyspace<V>(this.configFor(definition))
   }
 
   typedAs(definition: KeyspaceDefinition): AnyTyped<unknown> | undefined {
-    return definition.type === undefined ? undefined : this.#typed(likeDefinition(definition))
+    if (definition.type === undefined) return undefined
+    return this.#typedMaker(likeDefinition(definition)).make(undefined) as AnyTyped<unknown>
   }
 
   /** For a keyspace with records of the same kind. The definition is registered if the name has none. */
@@ -188,18 +258,18 @@ export class KeyspaceHandles {
     return this.#config(likeDefinition(definition))
   }
 
-  #ap<V>(request: Request, resolve: KeyspaceOptions<V>['resolve']): ApKeyspace<V> {
-    return new ApKeyspace<V>({ ...this.#config(request), resolve, session: undefined })
-  }
-
-  #typed<V>(request: Request, defaults?: CallDefaults): AnyTyped<V> {
-    const { coordinator } = this.#parts
-    const type = request.named.type as Datatype
-    const turns = this.#turns
-    return typedKeyspace<V>({ ...this.#config(request), type, coordinator, turns, session: undefined, ...defaults })
-  }
-
   map<V>(name: string, options: MapOptions<V> | TypedKeyspaceOptions | undefined): ReplicatedMap<V> | AnyTyped<V> {
+    const maker = this.#mapMakerOf(name, options)
+    const resolve = options !== undefined && Object.hasOwn(options, 'resolve') ? resolveIn(options) : undefined
+    return maker.make(resolve) as ReplicatedMap<V> | AnyTyped<V>
+  }
+
+  #mapMakerOf<V>(name: string, options: MapOptions<V> | TypedKeyspaceOptions | undefined): Maker {
+    const makers = this.#mapMakers
+    return makers.get(name, options) ?? makers.add(name, options, (copy) => this.#mapMaker(name, copy))
+  }
+
+  #mapMaker<V>(name: string, options: MapOptions<V> | TypedKeyspaceOptions | undefined): Maker {
     checkName(name)
     if (options !== undefined) checkObject(options, 'the argument with the options of a map')
     const {
@@ -211,90 +281,111 @@ export class KeyspaceHandles {
     checkBound(maxStaleMs)
     checkReadFirst(readFirst, others.mode)
     const level = plainLevel(levelIn({ level: given }), this.#parts.membership.members)
-    // A handle without options asks the registry before its first call, which a bounded read must not wait for.
+    // A watcher of a handle without options asks the registry first, and a handle with a bound has to work without it.
     const request =
       Object.values(others).every((value) => value === undefined) && maxStaleMs === undefined
         ? withoutOptions(name)
         : this.#requestFor(name, others)
     const apLevel = level === 'stale' || level === 'linearizable' ? undefined : level
     this.#use(name, apLevel)
-    if (isTyped(others)) return this.#typed<V>(request, { level, maxStaleMs, readFirst })
-    const { inFlightMax, timeoutMs, valueBytesMax } = this.#parts.limits
-    const { resolve } = others as KeyspaceOptions<V>
-    const backend = this.#backendFor(request, { resolve, level: apLevel, readFirst })
-    const copierUntilOpen = (): Copier | undefined =>
-      backend.isOpen() && this.#turns.isIdle(name) ? undefined : (value) => copyOfValue(value, valueBytesMax)
-    const settings = {
-      inFlightMax,
-      storeMs: timeoutMs,
-      level,
-      maxStaleMs,
-      copierUntilOpen,
-      turns: this.#turns,
-      reader: backend.reader,
-      gate: this.#parts.gate,
+    if (isTyped(others)) return this.#typedMaker(request, { level, maxStaleMs, readFirst })
+    this.#openLikeLatest(request)
+    const backend = this.#backendFor(request, {
+      own: { resolve: undefined, level: apLevel, readFirst },
+      onOpen: ({ definition }) => this.#warnOfUnused(definition, { ...others, readFirst }),
+      successor: () => this.#mapMakerOf(name, options).backend as SharedBackend<unknown>,
+    })
+    const { limits, gate } = this.#parts
+    const { inFlightMax, timeoutMs: storeMs, valueBytesMax } = limits
+    const [turns, timeoutMs] = [this.#turns, request.local.timeoutMs ?? storeMs]
+    const copier: Copier = (value) => copyOfValue(value, valueBytesMax)
+    const make: Maker['make'] = (resolve) => {
+      const binding = new MapBinding(backend, resolve)
+      const copierUntilOpen = (): Copier | undefined => (binding.isOpen && turns.isIdle(name) ? undefined : copier)
+      const reader = (looking: Looking): unknown => binding.reader(looking)
+      const settings = {
+        inFlightMax,
+        storeMs,
+        level,
+        maxStaleMs,
+        copierUntilOpen,
+        turns,
+        reader,
+        binding,
+        copier,
+        gate,
+      }
+      return new ReplicatedMap(name, () => binding.backend(), timeoutMs, settings)
     }
-    return new ReplicatedMap(name, backend.get, request.local.timeoutMs ?? timeoutMs, settings)
+    return { isCurrent: () => backend.isCurrent(), make, backend }
   }
 
   /** A map that names no mode learns it with its first call, and tries again with the next if that fails. */
-  #backendFor<V>(request: Request, own: OwnOptions<V>): LazyBackend<V> {
-    const backendIn = (mode: NamedOptions['mode'], config: CpKeyspaceConfig): MapBackend<V> =>
-      mode === 'cp' ? new CpMap(new CpKeyspace<V>(config)) : this.#apMap(config, own)
+  #backendFor<V>(request: Request, { own, onOpen, successor }: BackendPlan<V>): SharedBackend<V> {
     const { named, adopts = false } = request
-    /** A map that names its mode has a backend before it is open. */
-    const early = named.mode === undefined ? undefined : this.#config(request)
-    let known = early && backendIn(named.mode, early)
+    /** That of `known`. A map that names its mode has both before it is open. */
+    let config = named.mode === undefined ? undefined : this.#config(request)
+    const backendOf = (found: CpKeyspaceConfig): MapBackend<V> => {
+      const opened = found.opened()
+      if (opened !== undefined) onOpen(opened)
+      const mode = opened?.definition.mode ?? named.mode
+      return mode === 'cp' ? new CpMap(new CpKeyspace<V>(found)) : this.#apMap(found, own)
+    }
+    let known = config && backendOf(config)
     let asked: Promise<MapBackend<V>> | undefined
     /** The last read that looks for the keyspace. A write does not overtake it. */
     let looking: Promise<unknown> | undefined
-    let checking: Promise<unknown> | undefined
-    // The keyspace that other handles have opened may have been dropped without this process hearing of it.
-    const check = (): Promise<unknown> | undefined =>
-      adopts && this.#openings.get(keyOf(request))?.opened !== undefined
-        ? (checking ??= this.registered(request.name).finally(() => (checking = undefined)))
-        : undefined
     const open = async (): Promise<MapBackend<V>> => {
       try {
-        const before = looking ?? check()
-        if (before !== undefined) await before
-        const config = this.#config(request)
-        return (known = backendIn((await config.open()).definition.mode, config))
+        if (looking !== undefined) await looking
+        const opening = this.#config(request)
+        await opening.open()
+        return (known = backendOf((config = opening)))
       } finally {
         asked = undefined
       }
     }
-    const get = (): MapBackend<V> | Promise<MapBackend<V>> => {
-      if (known !== undefined || asked !== undefined) return known ?? (asked as Promise<MapBackend<V>>)
-      const opened = adopts ? undefined : this.#openingOf(request).opened
-      return opened === undefined
-        ? (asked = inBackground(open))
-        : (known = backendIn(opened.definition.mode, this.#config(request)))
+    const find = (): MapBackend<V> | Promise<MapBackend<V>> | undefined => {
+      if (known !== undefined || asked !== undefined) return known ?? asked
+      const isOpen = looking === undefined && this.#openingOf(request).opened !== undefined
+      return isOpen ? (known = backendOf((config = this.#config(request)))) : undefined
     }
+    const get = (): MapBackend<V> | Promise<MapBackend<V>> => find() ?? (asked = inBackground(open))
     const look = async (asking: Looking): Promise<MapBackend<V>> => {
-      const before = check()
-      if (before !== undefined) await before
-      const config = this.#config(request)
-      const absence = await config.finder?.absence(asking)
-      if (absence !== undefined && !(await createsFor(own.level, config, absence)))
-        return this.#apMap(absent(config, absence), own)
-      const found = backendIn((config.opened() as Keyspace).definition.mode, config)
-      if (asked === undefined) known ??= found
-      return found
+      const found = this.#config(request)
+      const absence = found.opened() === undefined ? await found.finder?.absence(asking) : undefined
+      if (absence !== undefined && !(await this.#createsFor(request, own.level, absence)))
+        return this.#apMap(absent(found, absence), own)
+      return known ?? (asked === undefined ? (known = backendOf((config = found))) : backendOf(found))
     }
-    const reader: LazyBackend<V>['reader'] = (asking) => {
-      if (
-        (known ?? asked) !== undefined ||
-        namesOptions(request) ||
-        (!adopts && this.#openingOf(request).opened !== undefined)
-      )
-        return get()
+    const reader: SharedBackend<V>['reader'] = (asking) => {
+      const found = namesOptions(request) ? get() : find()
+      if (found !== undefined) return found
       const looked = (looking = inBackground(() => look(asking)))
       const forget = (): void => void (looking === looked && (looking = undefined))
       looked.then(forget, forget)
       return looked
     }
-    return { get, reader, isOpen: () => (early === undefined ? known : early.opened()) !== undefined }
+    const isOpen = (): boolean => !(find() instanceof Promise) && config?.opened() !== undefined
+    const check = (): Promise<unknown> | undefined => (adopts && isOpen() ? this.registered(request.name) : undefined)
+    return { get, reader, isOpen, isCurrent: () => this.#isCurrent(config), check, successor }
+  }
+
+  /**
+   * A handle with a weaker level is meant to go on in a partition, where no keyspace can be created. So its read creates the keyspace
+   * while a majority answers, and leaves it unclaimed (keyspaces/first-owner.ts). Resolves to false if it has not, as for a misspelt
+   * level or a client that may only read.
+   */
+  async #createsFor(request: Request, level: Level | undefined, absence: Receipt): Promise<boolean> {
+    if (MAJORITY_LEVELS.has(level) || !absence.strict) return false
+    try {
+      this.#checkLevel(request, 'any key', readLevelOf(level))
+      await this.#open({ ...request, isUnclaimed: true }, this.#openingOf(request))
+      return true
+    } catch (error) {
+      if (error instanceof QuorateError) return false
+      throw error
+    }
   }
 
   #apMap<V>(config: KeyspaceConfig, own: OwnOptions<V>): ApMap<V> {
@@ -326,7 +417,7 @@ export class KeyspaceHandles {
       ? grownFleet(options, membership)
       : { cluster: membership, awaitsMembers: false }
     const request = { name, ...splitOptions(name, options, cluster) }
-    if (awaitsMembers || this.#openings.has(keyOf(request))) return request
+    if (awaitsMembers || this.#isProved(request)) return request
     const { named, local } = request
     const strategy = named.read === undefined ? undefined : local.strategy
     withSomeCopies(named, cluster, (counted) => {
@@ -334,6 +425,12 @@ export class KeyspaceHandles {
       proveQuorums({ definition, strategy }, membership)
     })
     return request
+  }
+
+  #isProved(request: Request): boolean {
+    const openings = this.#openings.get(request.name)
+    if (request.local.strategy === undefined && openings?.latest?.asserted === assertedBy(request)) return true
+    return openings?.byOptions.has(keyOf(request)) === true
   }
 
   #config(request: Request): CpKeyspaceConfig {
@@ -376,14 +473,39 @@ export class KeyspaceHandles {
     keyspace.readChoice(keyspace.listOf(key), level)
   }
 
+  /** Forgets the oldest opening of a name that has too many. Its handles keep it, and a later one registers again. */
   #openingOf(request: Request): Opening {
+    const { byOptions } = this.#openingsOf(request.name)
     const key = keyOf(request)
-    const known = this.#openings.get(key)
-    const isOver = known?.opened !== undefined && this.#parts.coordinator.hasDropped(known.opened)
-    if (known !== undefined && !isOver) return known
-    const opening: Opening = { name: request.name, opening: undefined, opened: undefined }
-    this.#openings.set(key, opening)
+    const known = byOptions.get(key)
+    if (known !== undefined && this.#isCurrent({ opened: () => known.opened })) return known
+    const opening: Opening = { asserted: assertedBy(request), opening: undefined, opened: undefined }
+    if (byOptions.set(key, opening).size > OPENED_MAX) byOptions.delete(byOptions.keys().next().value as string)
     return opening
+  }
+
+  #openingsOf(name: string): Openings {
+    let openings = this.#openings.get(name)
+    if (openings === undefined) this.#openings.set(name, (openings = { byOptions: new Map(), latest: undefined }))
+    return openings
+  }
+
+  /** A map whose `ttlMs` or `timeoutMs` is computed for each call needs no registration of its own. */
+  #openLikeLatest(request: Request): void {
+    const { coordinator } = this.#parts
+    const latest = this.#openings.get(request.name)?.latest
+    const { opened } = latest ?? {}
+    if (
+      opened === undefined ||
+      coordinator.hasDropped(opened) ||
+      opened.definition !== coordinator.present(opened).definition
+    )
+      return
+    if (request.local.strategy !== undefined || latest?.asserted !== assertedBy(request)) return
+    const opening = this.#openingOf(request)
+    if (opening.opening !== undefined) return
+    opening.opened = coordinator.keyspace(resolvedFor(request, opened.definition))
+    opening.opening = Promise.resolve(opening.opened)
   }
 
   /** Opens the keyspace if it is registered, or a write is registering it. Otherwise resolves to the receipt of its absence. */
@@ -399,7 +521,9 @@ export class KeyspaceHandles {
       this.#agree(request, found).then(
         (keyspace) => {
           this.#warnOf(keyspace.definition)
-          this.#hasOpened(request.name)
+          const openings = this.#openingsOf(request.name)
+          for (const other of openings.byOptions.values()) other.finder?.created()
+          openings.latest = opening
           return (opening.opened = keyspace)
         },
         (error: unknown) => {
@@ -411,37 +535,36 @@ export class KeyspaceHandles {
     return opening.opening
   }
 
-  /** Tells the other openings of the name, and forgets the oldest. Its handles keep it, and a later one registers again. */
-  #hasOpened(name: string): void {
-    const opened: string[] = []
-    for (const [key, other] of this.#openings) {
-      if (other.name !== name) continue
-      other.finder?.created()
-      if (other.opened !== undefined) opened.push(key)
-    }
-    for (const key of opened.slice(0, 1 - OPENED_MAX)) this.#openings.delete(key)
-  }
-
   /** Options that do not work with the defaults can still fit a keyspace that is registered. */
   async #agree(request: Request, found: KeyspaceDefinition | undefined): Promise<Keyspace> {
     const { coordinator, membership } = this.#parts
-    const opened = (definition: KeyspaceDefinition): ResolvedKeyspace => {
-      const { timeoutMs, ttlMs } = request.local
-      return definition.mode === 'cp'
-        ? { definition, repair: undefined, timeoutMs, ttlMs }
-        : { ...request.local, definition }
-    }
     let offer = request.adopts === true || found !== undefined ? undefined : this.#offerOf(request)
     if (offer === undefined || offer instanceof QuorateError) {
       const registered = found ?? (await this.#register(request, undefined)).definition
       if (registered !== undefined) {
-        if (fitsAllKeys(registered, membership.layout)) proveQuorums(opened(registered), membership)
-        return coordinator.keyspace(opened(registered))
+        const resolved = resolvedFor(request, registered)
+        if (fitsAllKeys(registered, membership.layout)) proveQuorums(resolved, membership)
+        return coordinator.keyspace(resolved)
       }
       offer = this.#offerOf(request)
       if (offer instanceof QuorateError) throw offer
     }
-    return coordinator.keyspace(opened((await this.#register(request, offer)).definition ?? offer))
+    const made = request.isUnclaimed === true ? { ...offer, isUnclaimed: true as const } : offer
+    const { definition } = await this.#register(request, made).catch((error: unknown) =>
+      this.#claim(request, made, error),
+    )
+    return coordinator.keyspace(resolvedFor(request, definition ?? made))
+  }
+
+  /** Registers again after a mismatch, if no program has chosen the registered options, or if they have changed meanwhile. */
+  async #claim(request: Request, offer: KeyspaceDefinition, error: unknown): Promise<OpenResult> {
+    if (!(error instanceof QuorateError) || error.code !== 'QUORATE_KEYSPACE_MISMATCH') throw error
+    const { coordinator, gate, limits, membership } = this.#parts
+    const present = await this.registered(request.name).catch(() => undefined)
+    if (present?.isUnclaimed === true)
+      await claim({ coordinator, config: { gate, limits }, membership, present, offer })
+    else if (present === undefined || findMismatch(request.named, present, membership.layout) !== undefined) throw error
+    return this.#register(request, offer)
   }
 
   /** The definition to register among the present members, or the reason why there is none. */
@@ -479,11 +602,19 @@ function checkReadFirst(readFirst: unknown, mode: unknown): void {
     throw invalid("readFirst is not an option of a map with mode 'cp', whose writes are always ordered")
 }
 
-interface LazyBackend<V> {
-  readonly get: () => MapBackend<V> | Promise<MapBackend<V>>
-  /** As `MapSettings.reader`. */
-  readonly reader: (looking: Looking) => MapBackend<V> | Promise<MapBackend<V>>
-  readonly isOpen: () => boolean
+interface BackendPlan<V> {
+  readonly own: OwnOptions<V>
+  readonly onOpen: (keyspace: Keyspace) => void
+  readonly successor: () => SharedBackend<V>
+}
+
+function resolveIn(options: unknown): KeyspaceOptions['resolve'] {
+  return (options as KeyspaceOptions | undefined)?.resolve
+}
+
+function resolvedFor({ local }: Request, definition: KeyspaceDefinition): ResolvedKeyspace {
+  const { timeoutMs, ttlMs } = local
+  return definition.mode === 'cp' ? { definition, repair: undefined, timeoutMs, ttlMs } : { ...local, definition }
 }
 
 /** Whether the handle names an option that is registered, so that its reads create the keyspace too. */
@@ -495,32 +626,20 @@ function namesOptions({ named: { type, ...others }, adopts, offer }: Request): b
 /** Calls at these levels need a majority in any case. */
 const MAJORITY_LEVELS: ReadonlySet<unknown> = new Set([undefined, 'quorum', 'each-quorum', 'all'])
 
-/**
- * A handle with a weaker level is meant to go on in a partition, where no keyspace can be created. So its read creates the keyspace
- * while a majority answers. Resolves to false if it has not, as for a misspelt level or a client that may only read.
- */
-async function createsFor(level: Level | undefined, config: KeyspaceConfig, absence: Receipt): Promise<boolean> {
-  if (MAJORITY_LEVELS.has(level) || !absence.strict) return false
-  try {
-    config.checkLevel?.('any key', readLevelOf(level))
-    await config.open()
-    return true
-  } catch (error) {
-    if (error instanceof QuorateError) return false
-    throw error
-  }
-}
-
 /** The keyspace as one read has found it: absent. */
 function absent(config: KeyspaceConfig, absence: Receipt): KeyspaceConfig {
   const finder = { absence: async () => absence, pause: async () => config.finder?.pause() }
   return { ...config, opened: () => undefined, finder }
 }
 
-/** Equal for requests that can share an opening. JSON has no `Infinity`. */
-function keyOf({ name, named, local, adopts, offer }: Request): string {
-  const { repair, timeoutMs, ttlMs, strategy } = local
-  return JSON.stringify([name, named, adopts, offer, repair, timeoutMs, String(ttlMs), strategy])
+function assertedBy({ named, adopts, offer }: Request): string {
+  return JSON.stringify([named, adopts, offer])
+}
+
+/** Equal for the requests of a name that can share an opening. JSON has no `Infinity`. */
+function keyOf(request: Request): string {
+  const { repair, timeoutMs, ttlMs, strategy } = request.local
+  return assertedBy(request) + JSON.stringify([repair, timeoutMs, String(ttlMs), strategy])
 }
 
 /** For a handle of opaque values, in this mode or in either. */

@@ -33,6 +33,7 @@ import {
 } from '../calls/call-options.ts'
 import type { OpeningOrder } from '../calls/opening-order.ts'
 import { called } from '../calls/tickets.ts'
+import { performance } from '../../runtime/system/timers.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
 import { allOf, checkPairs, gathered, type MapValues, type Many } from '../calls/many.ts'
@@ -134,6 +135,8 @@ export interface MapBackend<V> {
   /** A page has to be read to its end before the next is asked for. */
   pages(options: MapRangeOptions | undefined, wanted?: 'keys'): AsyncGenerator<Iterable<MapEntry<V>>>
   with(session: Session): MapBackend<V>
+  /** @internal The same map with this `resolve`. Only in an AP keyspace. */
+  resolving?(resolve: (siblings: V[]) => V): MapBackend<V>
   readonly source: FollowSource<MapFound<V>>
 }
 
@@ -155,18 +158,31 @@ export interface MapSettings {
   readonly turns?: OpeningOrder
   /** @internal The backend for one call that must not create the keyspace. That of an absent one reads no keys. */
   readonly reader?: (looking: Looking) => unknown
+  /** @internal A call may have to be made again until the handle is bound, so it takes a copy of its values. */
+  readonly binding?: Binding
+  /** @internal */
+  readonly copier?: Copier
   /** @internal Ends the bounded reads from before a call that has emptied keys. */
   readonly gate?: Pick<CallGate, 'emptied'>
 }
 
 export type Copier = <T>(value: T) => T
 
-type Later<V> = MapBackend<V> | Promise<MapBackend<V>>
+/** @internal As in map-binding.ts. */
+export interface Binding {
+  readonly isBound: boolean
+  readonly isOpen: boolean
+  attempt<T>(call: (isRepeat: boolean) => Promise<T>, hidesErrors?: boolean): Promise<T>
+  attemptWatch<T>(begin: () => Promise<T>): Promise<T>
+}
+
+/** @internal */
+export type Later<V> = MapBackend<V> | Promise<MapBackend<V>>
 type Run<V, Options, Out> = (backend: MapBackend<V>, left: Options) => Promise<Out>
 type Listing = 'entries' | 'keys' | 'values'
 type Pairs = Iterable<readonly [key: string, value: unknown]>
-/** A call takes a function, or pairs in place of a key, or a CP map. That last kind must not create an AP map. */
-type Takes = 'function' | 'pairs' | 'cp'
+/** A call takes a function, or keys or pairs in place of a key, or a CP map. That last kind must not create an AP map. */
+type Takes = 'function' | 'keys' | 'pairs' | 'cp'
 
 /** The limits of a call that waits for a handle to open. */
 interface Wait<Options> extends CallOptions, RetryOptions {
@@ -183,7 +199,7 @@ export class ReplicatedMap<V = unknown> {
   readonly name: string
   /** Synchronous if the options name the mode; otherwise it waits for the registered definition. */
   readonly #backend: () => MapBackend<V> | Promise<MapBackend<V>>
-  /** Its result, once that is no promise. */
+  /** Its result, once that is no promise and the handle is bound. */
   #known: MapBackend<V> | undefined
   readonly #timeoutMs: number
   readonly #settings: MapSettings
@@ -234,7 +250,7 @@ export class ReplicatedMap<V = unknown> {
   set<_L extends Level>(key: string, value: V, options?: MapSetOptions & RetryOptions): Promise<Receipt> {
     return called('set', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
-      const copy = this.#settings.copierUntilOpen?.()
+      const copy = this.#copier()
       if (this.#known !== undefined && copy === undefined)
         return this.#known.write(key, value, this.#leveled(options, 'write'))
       const given = copy === undefined ? value : copy(value)
@@ -260,7 +276,7 @@ export class ReplicatedMap<V = unknown> {
   ): Promise<boolean> {
     return called('setIfAbsent', this, key, () => {
       if (value === undefined) throw invalid(NO_VALUE)
-      const given = this.#settings.copierUntilOpen?.()?.(value) ?? value
+      const given = this.#copier()?.(value) ?? value
       return this.#write(key, options, (backend, left) => backend.setIfAbsent?.(key, given, left) ?? needsCp(), 'cp')
     })
   }
@@ -274,12 +290,10 @@ export class ReplicatedMap<V = unknown> {
     options: Pick<MapSetOptions, 'fence' | 'timeoutMs' | 'signal'> = NOTHING,
   ): Promise<V | undefined> {
     return called('getAndDelete', this, key, () =>
-      this.#run(options, (backend, left) => backend.getAndDelete?.(key, left) ?? needsCp(), this.#reader()).then(
-        (value) => {
-          this.#settings.gate?.emptied({ keyspace: this, key, isPrefix: false })
-          return value
-        },
-      ),
+      this.#change(options, (backend, left) => backend.getAndDelete?.(key, left) ?? needsCp()).then((value) => {
+        this.#settings.gate?.emptied({ keyspace: this, key, isPrefix: false })
+        return value
+      }),
     )
   }
 
@@ -301,7 +315,7 @@ export class ReplicatedMap<V = unknown> {
   /** @internal Sets and deletes distinct keys, as `setMany` sets them. */
   batch(writes: readonly (readonly [key: string, write: BatchWrite])[]): Promise<unknown> {
     return called('setMany', this, undefined, () => {
-      const copy = this.#settings.copierUntilOpen?.() ?? ((value: unknown) => value)
+      const copy = this.#copier() ?? ((value: unknown) => value)
       const pairs = writes.map(([key, write]) => {
         const own = write.kind === 'set' ? { ...write, value: copy(write.value) } : write
         return [key, new BatchValue(own) as V] as const
@@ -386,10 +400,9 @@ export class ReplicatedMap<V = unknown> {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
       const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
       const given = this.#copyOf(keys)
-      return this.#run(
+      return this.#change(
         options,
         (backend, left) => backend.transact(given, declaredLike(change, made), left),
-        this.#reader(),
         'function',
       )
     })
@@ -399,7 +412,7 @@ export class ReplicatedMap<V = unknown> {
   getMany<_L extends Level>(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
     return called('getMany', this, undefined, () => {
       const given = this.#copyOf(keys)
-      return this.#read(options, (backend, left) => backend.getMany(given, this.#leveled(left, 'read')))
+      return this.#read(options, (backend, left) => backend.getMany(given, this.#leveled(left, 'read')), 'keys')
     })
   }
 
@@ -412,7 +425,7 @@ export class ReplicatedMap<V = unknown> {
     options?: MapSetOptions,
   ): Promise<Many<Receipt>> {
     return called('setMany', this, undefined, () => {
-      const copy = this.#settings.copierUntilOpen?.()
+      const copy = this.#copier()
       const pairs = checked(() => {
         const given = pairsOf(entries)
         if (copy === undefined) return given
@@ -484,7 +497,8 @@ export class ReplicatedMap<V = unknown> {
   }
 
   async #source(options: WatchOptions | undefined): Promise<FollowSource<MapFound<V>>> {
-    const { source } = await this.#reader(this.#lookingFor(options, 'scan'))
+    const begin = async (): Promise<MapBackend<V>> => this.#reader(this.#lookingFor(options, 'scan'))
+    const { source } = await (this.#unbound?.attemptWatch(begin) ?? begin())
     return { ...source, renewed: () => this.#source(options) }
   }
 
@@ -499,16 +513,26 @@ export class ReplicatedMap<V = unknown> {
   }
 
   async *#pages(options: MapRangeOptions | undefined, method: Listing): AsyncGenerator<Iterable<MapEntry<V>>> {
-    try {
+    let pages: AsyncGenerator<Iterable<MapEntry<V>>> | undefined
+    const begin = async (): Promise<IteratorResult<Iterable<MapEntry<V>>>> => {
       const backend = await this.#reader(this.#lookingFor(options, 'scan'))
       // A scan waits for an earlier `setMany`, which may begin only when the handle is open.
       if (this.#settings.turns?.isIdle(this.name) === false) {
         const opening = backend.source.config.opening()?.then(() => backend)
         if (opening !== undefined) await this.#run(options, async () => {}, opening)
       }
-      yield* backend.pages(this.#leveled(options, 'scan'), method === 'keys' ? method : undefined)
+      pages = backend.pages(this.#leveled(options, 'scan'), method === 'keys' ? method : undefined)
+      return pages.next()
+    }
+    try {
+      const first = await (this.#unbound?.attempt(begin) ?? begin())
+      if (first.done === true) return
+      yield first.value
+      yield* pages ?? []
     } catch (error) {
       throw errorOfCall(error, new CallName(method, this))
+    } finally {
+      await pages?.return(undefined)
     }
   }
 
@@ -549,16 +573,48 @@ export class ReplicatedMap<V = unknown> {
 
   /** The level and the bound of a read, for as long as the keyspace has to be looked for. The read itself refuses invalid ones. */
   #lookingFor(options: MapGetOptions | undefined, call: 'read' | 'scan'): Looking {
-    if (this.#known !== undefined) return NOTHING
+    if (this.#known !== undefined || this.#settings.binding?.isOpen === true) return NOTHING
     const { level, r, read, maxStaleMs } = checked((): GetOptions => ({ ...this.#leveled(options, call) }))
     return { level: level ?? r ?? read, maxStaleMs: call === 'read' && typeof maxStaleMs === 'number' ? maxStaleMs : 0 }
   }
 
-  #read<T>(
-    options: MapGetOptions | undefined,
-    run: (backend: MapBackend<V>, left: MapGetOptions | undefined) => Promise<T>,
+  get #unbound(): Binding | undefined {
+    const { binding } = this.#settings
+    return binding?.isBound === false ? binding : undefined
+  }
+
+  #copier(): Copier | undefined {
+    return this.#unbound === undefined ? this.#settings.copierUntilOpen?.() : this.#settings.copier
+  }
+
+  /** Makes a call. That of a handle which is not bound is made again if its keyspace was dropped, in the time that it has left. */
+  #attempt<T, Options extends CallOptions | undefined>(
+    options: Options,
+    takes: Takes | undefined,
+    call: (left: Options) => Promise<T>,
   ): Promise<T> {
-    return this.#run(options, run, this.#reader(this.#lookingFor(options, 'read')))
+    const binding = this.#unbound
+    if (binding === undefined) return call(options)
+    const calledAtMs = performance.now()
+    const given = isPlain(options) ? checked(() => ({ ...options })) : options
+    const repeat = (): Promise<T> => {
+      const { timeoutMs = this.#timeoutMs, optionsWith } = this.#waitOf(given, takes)
+      return call(optionsWith(Math.max(1, Math.ceil(timeoutMs - (performance.now() - calledAtMs)))))
+    }
+    return binding.attempt((isRepeat) => (isRepeat ? repeat() : call(given)), takes === 'keys')
+  }
+
+  #read<T>(options: MapGetOptions | undefined, run: Run<V, MapGetOptions | undefined, T>, takes?: 'keys'): Promise<T> {
+    return this.#attempt(options, takes, (left) => this.#run(left, run, this.#reader(this.#lookingFor(left, 'read'))))
+  }
+
+  /** For a write that only a CP map has, and that takes no turn. */
+  #change<T, Options extends CallOptions | undefined>(
+    options: Options,
+    run: Run<V, Options, T>,
+    takes?: Takes,
+  ): Promise<T> {
+    return this.#attempt(options, takes, (left) => this.#run(left, run, this.#reader(), takes))
   }
 
   #copyOf(keys: readonly string[]): readonly string[] {
@@ -572,13 +628,25 @@ export class ReplicatedMap<V = unknown> {
     backend: Later<V>,
     takes?: Takes,
   ): Promise<T> {
-    if (!(backend instanceof Promise)) return run((this.#known = backend), options)
+    if (!(backend instanceof Promise)) {
+      if (this.#unbound === undefined) this.#known = backend
+      return run(backend, options)
+    }
     const wait = this.#waitOf(options, takes)
     return afterOpening(backend, wait, wait.timeouts, (opened, leftMs) => run(opened, wait.optionsWith(leftMs)))
   }
 
-  /** As `#run`, but behind the earlier writes of its key, or of the keys of its pairs, that wait for a handle. */
   #write<T, Options extends CallOptions | undefined>(
+    target: string | Pairs,
+    options: Options,
+    run: Run<V, Options, T>,
+    takes?: Takes,
+  ): Promise<T> {
+    return this.#attempt(options, takes, (left) => this.#writeInTurn(target, left, run, takes))
+  }
+
+  /** As `#run`, but behind the earlier writes of its key, or of the keys of its pairs, that wait for a handle. */
+  #writeInTurn<T, Options extends CallOptions | undefined>(
     target: string | Pairs,
     options: Options,
     run: Run<V, Options, T>,
@@ -625,7 +693,7 @@ export class ReplicatedMap<V = unknown> {
       timeouts: { handleMs, storeMs: this.#settings.storeMs ?? handleMs },
       optionsWith: (leftMs) => {
         // The backend refuses what is no object, and a copy would lose inherited options.
-        if (options !== undefined && Object.getPrototypeOf(options ?? 0) !== Object.prototype) return options
+        if (options !== undefined && !isPlain(options)) return options
         const isDefault = takes === 'function' && timeoutMs === undefined
         return (isDefault ? havingSpent(given, handleMs - leftMs) : { ...given, timeoutMs: leftMs }) as Options
       },
@@ -643,6 +711,10 @@ function throwForAll(keys: readonly string[], error: unknown): never {
       ),
     )
   throw error
+}
+
+function isPlain(options: unknown): boolean {
+  return options !== undefined && Object.getPrototypeOf(options ?? 0) === Object.prototype
 }
 
 function needsCp(): never {

@@ -23,6 +23,10 @@ const FIELDS = ['mode', 'n', 'read', 'write', 'conflicts', 'sloppy', 'leader', '
 
 type Field = (typeof FIELDS)[number]
 
+const CREATED_BY_READ =
+  "A read through a handle with a level such as 'one' has created it with the default options, so name your options in that handle " +
+  'too. Such a map takes other quorums by itself only while it is empty and all replicas answer. For other options, drop it.'
+
 /** The error for a handle that cannot use the keyspace; `undefined` if it can. */
 export function findMismatch(
   named: NamedOptions,
@@ -38,7 +42,7 @@ export function findMismatch(
   const hasMoved = definitionFingerprint(registered) in layout.now.copies
   const before = former === undefined ? [] : [former, inEffect(former, layout)]
   if (former !== undefined && hasMoved) before.push(withCopies(former, USUAL_COPIES))
-  return before.some(fits) ? undefined : mismatchError(named, present)
+  return before.some(fits) ? undefined : mismatchError(named, present, registered)
 }
 
 function differences(named: NamedOptions, definition: KeyspaceDefinition): readonly Field[] {
@@ -79,7 +83,11 @@ function formerOptions(registered: KeyspaceDefinition, named: NamedOptions): Key
   return undefined
 }
 
-function mismatchError(named: NamedOptions, present: KeyspaceDefinition): QuorateError {
+function mismatchError(
+  named: NamedOptions,
+  present: KeyspaceDefinition,
+  { isUnclaimed }: KeyspaceDefinition,
+): QuorateError {
   const { name, mode, type } = present
   const fields = differences(named, present)
   const list = fields.map((field) => {
@@ -91,7 +99,7 @@ function mismatchError(named: NamedOptions, present: KeyspaceDefinition): Quorat
     advice = `Its values have the type ${type}: open it with { type: '${type}' }, or choose another name.`
   else if (fields.includes('mode') || (mode === 'cp' && fields.includes('conflicts')))
     advice = `Open it with { mode: '${mode}' }, or choose another name.`
-  const message = `keyspace ${name} is registered with other options: ${list.join(', ')}. ${advice}`
+  const message = `keyspace ${name} is registered with other options: ${list.join(', ')}. ${advice}${isUnclaimed === true ? ` ${CREATED_BY_READ}` : ''}`
   return new QuorateError('QUORATE_KEYSPACE_MISMATCH', message)
 }
 

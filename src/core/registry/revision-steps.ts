@@ -6,6 +6,7 @@
  */
 import {
   afterDrops,
+  claimed,
   definitionFingerprint,
   definitionText,
   optionsFingerprint,
@@ -20,7 +21,7 @@ import { isCount, withCopies } from '../model/options/copies.ts'
 export type WantedOptions = KeyspaceDefinition & { readonly former?: number }
 
 /** Whether two definitions have the same options, ignoring drops and revisions. */
-function hasSameOptions(one: KeyspaceDefinition, other: KeyspaceDefinition): boolean {
+export function hasSameOptions(one: KeyspaceDefinition, other: KeyspaceDefinition): boolean {
   return definitionText(afterDrops(one, 0)) === definitionText(afterDrops(other, 0))
 }
 
@@ -54,7 +55,7 @@ export function firstStep(present: KeyspaceDefinition, { former, ...wanted }: Wa
   const { read, write, drops, sloppy, revised } = counted
   const hadHints = sloppy === true || revised?.hadHints === true
   return {
-    ...afterDrops(wanted, drops ?? 0),
+    ...afterDrops(claimed(wanted), drops ?? 0),
     revised: {
       number: (revised?.number ?? 0) + 1,
       origin: definitionFingerprint(present),

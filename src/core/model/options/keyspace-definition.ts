@@ -45,6 +45,11 @@ export interface KeyspaceDefinition {
    * canonical text: definitions that differ only in it are the same keyspace.
    */
   readonly keepsCopies?: true
+  /**
+   * @internal Whether a read has created the keyspace with the default options, and no handle has named options for it since.
+   * Omitted if not. It is no part of the canonical text either.
+   */
+  readonly isUnclaimed?: true
 }
 
 /** The maximum drop count of a name. */
@@ -66,15 +71,23 @@ export function definitionText(definition: KeyspaceDefinition): string {
 /** Ends the text of a definition with `keepsCopies`. It is white space, which 0.3.0 skips as it parses the JSON. */
 const KEEPS_COPIES = ' '
 
+/** The same for `isUnclaimed`. A replica of 0.6.0 skips it, and so claims the keyspace. */
+const UNCLAIMED = '\t'
+
 /** The text in messages and on disk. */
 export function storedText(definition: KeyspaceDefinition): string {
-  return definitionText(definition) + (definition.keepsCopies === true ? KEEPS_COPIES : '')
+  const { isUnclaimed, keepsCopies } = definition
+  return definitionText(definition) + (keepsCopies === true ? KEEPS_COPIES : isUnclaimed === true ? UNCLAIMED : '')
 }
 
 /** The definition as applications see it. */
 export function withoutMarks(definition: KeyspaceDefinition): KeyspaceDefinition {
-  const { keepsCopies, ...options } = definition
-  return keepsCopies === undefined ? definition : options
+  const { keepsCopies, isUnclaimed, ...options } = definition
+  return (keepsCopies ?? isUnclaimed) === undefined ? definition : options
+}
+
+export function claimed(definition: KeyspaceDefinition): KeyspaceDefinition {
+  return definition.isUnclaimed === true ? withoutMarks(definition) : definition
 }
 
 /** The same options, without revisions, for the keyspace that follows this many drops. */
@@ -148,6 +161,7 @@ export function parseDefinition(text: string): KeyspaceDefinition | undefined {
     ...(drops !== undefined && { drops }),
     ...(revised && { revised }),
     ...(text.endsWith(KEEPS_COPIES) && { keepsCopies: true as const }),
+    ...(text.endsWith(UNCLAIMED) && revised === undefined && { isUnclaimed: true as const }),
   }
   return { name, mode, n, read, write, conflicts, ...flagged, ...rest }
 }
