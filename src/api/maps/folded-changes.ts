@@ -124,16 +124,14 @@ export class FoldedChanges {
     for (const member of replaced) session?.follow(member.session, keyspace.name, key)
     const signal = replaced.length === 0 ? last.allowance.signal : undefined
     const sending = (async () => last.send({ signal, timeoutMs: oldest.allowance.left.timeoutMs }))()
-    this.#config.order.track(key, kind, sending).then(
-      (receipt) => {
-        for (const member of replaced) member.resolve(this.#shared(receipt, member, last))
-        last.resolve(receipt)
-      },
-      (error: unknown) => {
-        for (const member of replaced) member.reject(unsent(error))
-        last.reject(error)
-      },
-    )
+    const sent = this.#config.order.track(key, kind, sending)
+    for (const member of replaced) {
+      sent.then(
+        (receipt) => member.resolve(this.#shared(receipt, member, last)),
+        (error: unknown) => member.reject(unsent(error)),
+      )
+    }
+    sent.then(last.resolve, last.reject)
   }
 
   /** The session and the metrics count the write for each of its changes. */
