@@ -51,7 +51,10 @@ async function start(input: Input, output: Output): Promise<void> {
     if (!signals.seen) printStarted(plan, cluster.processes, output)
   }
   try {
-    output.remark(`starting ${plan.replicas.length} replicas …`)
+    const starting = `starting ${plan.replicas.length} replicas …`
+    // The output of npm start is often read in a log, which shows no progress.
+    if (isInClone()) output.remark(starting)
+    else output.progress(starting)
     const beginning = begin()
     // After a stop signal, a failed start is not reported.
     beginning.catch(() => {})

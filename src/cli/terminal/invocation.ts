@@ -1,7 +1,6 @@
 /** How to name this program in a command that is printed for the user to run. */
 
-/** Whether a script of quorate's own clone has started it, or its source is run. */
+/** Whether a script of quorate's own clone has started it, such as `npm start`. */
 export function isInClone(): boolean {
-  const { npm_package_name: owner, npm_command: command } = process.env
-  return (owner === 'quorate' && command !== 'exec') || process.argv[1]?.endsWith('.ts') === true
+  return process.env['npm_lifecycle_script']?.includes('src/build/launch.js') === true
 }
