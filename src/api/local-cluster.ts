@@ -253,7 +253,7 @@ async function start(options: LocalClusterOptions): Promise<LocalCluster> {
 /** The number of random ports to try for a replica. */
 const PORT_TRIES = 100
 /** Below the ephemeral ports, so that a restarted replica finds its port free. */
-const PORTS = { from: 10_000, to: 30_000 } as const
+const PORTS = { from: 10_000, to: 20_000 } as const
 
 async function openSomewhere(options: NodeOptions, faults: LinkFaults): Promise<Node> {
   for (let triesLeft = PORT_TRIES; ; triesLeft--) {

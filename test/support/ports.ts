@@ -7,8 +7,9 @@
  */
 import { createServer } from 'node:net'
 
-const FIRST = 10_000
-const BLOCKS = 100
+/** Above the ports from which `startLocalCluster` draws. */
+const FIRST = 20_000
+const BLOCKS = 60
 const BLOCK = 200
 /** `quorate start` has the HTTP side of each replica on a port this far above the one of its links. */
 const HTTP_ABOVE = 100
