@@ -148,9 +148,26 @@ test('somebody between who hides that the listener encrypts: there is no link, i
   expect([pair.listener.watcher.counts.up, pair.dialer.watcher.counts.up]).toEqual([0, 0])
 })
 
-test('the key of the encryption: made anew for each connection', async () => {
-  const listener = await startListener({ secret })
-  const { createConnection } = encryptedConnection(`ws://127.0.0.1:${listener.subject.port}`, secret)
+/** The server's share of a key exchange, from the ServerHello with which these bytes begin (RFC 8446, 4.1.3 and 4.2.8). */
+function keyShareIn(hello: Buffer): string | undefined {
+  const [SESSION_ID_AT, KEY_SHARE] = [43, 51]
+  const extensionsAt = SESSION_ID_AT + 1 + hello.readUInt8(SESSION_ID_AT) + 3
+  const end = extensionsAt + 2 + hello.readUInt16BE(extensionsAt)
+  for (let at = extensionsAt + 2; at < end; at += 4 + hello.readUInt16BE(at + 2)) {
+    if (hello.readUInt16BE(at) === KEY_SHARE) return hello.toString('hex', at + 8, at + 4 + hello.readUInt16BE(at + 2))
+  }
+  return undefined
+}
+
+/** `getEphemeralKeyInfo` says nothing about the hybrid exchange of Node.js 24, so this reads the handshake itself. */
+async function keyShareOf(listener: Listener): Promise<string | undefined> {
+  const answered: Buffer[] = []
+  const relay = await relayTo(listener.port, (bytes, direction) => {
+    if (direction === 'back') answered.push(bytes)
+    return bytes
+  })
+  relays.push(relay)
+  const { createConnection } = encryptedConnection(`ws://127.0.0.1:${relay.port}`, secret)
   const open = createConnection as unknown as (
     options: object,
     done: (error: Error | null, socket: TLSSocket) => void,
@@ -160,5 +177,13 @@ test('the key of the encryption: made anew for each connection', async () => {
   })
   sockets.push(socket)
   expect(socket.getProtocol()).toBe('TLSv1.3')
-  expect(socket.getEphemeralKeyInfo()).toMatchObject({ type: 'ECDH' })
+  const bytes = Buffer.concat(answered)
+  return keyShareIn(bytes.subarray(bytes.indexOf('\r\n\r\n') + 4))
+}
+
+test('the key of the encryption: made anew for each connection', async () => {
+  const { subject } = await startListener({ secret })
+  const shares = [await keyShareOf(subject), await keyShareOf(subject)]
+  expect(shares).toEqual([matching(/^[0-9a-f]{64,}$/), matching(/^[0-9a-f]{64,}$/)])
+  expect(shares[0]).not.toBe(shares[1])
 })
