@@ -29,6 +29,8 @@ jobs:
           promtool --version
           chromium --version
       - run: .ci/run
+        env:
+          OWN_NODE: '1'
 
   elsewhere:
     name: npm test on ${{ matrix.os }}

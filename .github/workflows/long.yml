@@ -9,14 +9,39 @@ permissions:
   contents: read
 
 jobs:
-  long:
-    name: npm run test:long
+  parts:
     runs-on: ubuntu-latest
-    timeout-minutes: 300
+    outputs:
+      names: ${{ steps.list.outputs.names }}
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: lts/*
+          node-version: '24'
+      - id: list
+        run: |
+          node --input-type=module >> "$GITHUB_OUTPUT" <<'SCRIPT'
+          import { PARTS } from './test/long/parts.ts'
+          console.log(`names=${JSON.stringify(Object.keys(PARTS))}`)
+          SCRIPT
+
+  long:
+    name: ${{ matrix.part }}
+    needs: parts
+    runs-on: ubuntu-latest
+    timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # One part needs the commit of the previous release.
+          fetch-depth: 0
+      - uses: actions/setup-node@v6
+        with:
+          node-version: '24'
+      - run: .ci/install-tools
       - run: npm ci
-      - run: npm run test:long
+      - run: npm run test:long -- --part ${{ matrix.part }}

@@ -11,7 +11,7 @@ import { draw, type Drawn } from './draw.ts'
 import { EQUIVALENT } from './equivalent.ts'
 import { Laboratory, type Catch } from './laboratory.ts'
 import { mutated, type Mutant } from './mutant.ts'
-import { MUTANTS } from './mutants.ts'
+import { MUTANTS, TABLES } from './mutants.ts'
 
 const command: Command = {
   name: 'mutants',
@@ -26,6 +26,7 @@ const command: Command = {
       help: `with --drawn, only this area: ${Object.keys(AREAS).join(', ')}. All but broad by default`,
     },
     seed: { value: 'N', help: 'with --drawn, another sample. 0 by default' },
+    table: { value: 'NAME', help: `try only this table: ${Object.keys(TABLES).join(', ')}` },
     only: { value: 'NAME', multiple: true, help: 'try only this mutant' },
   },
   notes: `Each mutant changes one place in a temporary copy of the source. Then the tests that should notice, the tests of the core
@@ -117,8 +118,11 @@ async function main(input: Input, output: Output): Promise<void> {
   const [only, areas, isDrawn] = [input.texts('only'), input.texts('area'), input.flag('drawn')]
   const seed = input.number('seed', { min: 0, max: Number.MAX_SAFE_INTEGER })
   if ((areas.length > 0 || seed !== undefined) && !isDrawn) throw new UsageError('--area and --seed need --drawn')
+  const table = input.choice('table', Object.keys(TABLES))
+  if (table !== undefined) input.rejectConflicts('table', ['drawn', 'only'])
+  const named = table === undefined ? only : (TABLES[table] ?? []).map(({ name }) => name)
   const results: Result[] = []
-  for (const trial of isDrawn ? drawn(areas, only, seed ?? 0) : [{ mutants: chosen(only) }]) {
+  for (const trial of isDrawn ? drawn(areas, only, seed ?? 0) : [{ mutants: chosen(named) }]) {
     results.push(...(await resultsOf(trial, output)))
   }
   const surviving = results.filter(({ caught, equivalent }) => caught === undefined && equivalent === undefined)

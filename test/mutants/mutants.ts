@@ -10,14 +10,17 @@ import { REGRESSION_MUTANTS } from './regression-mutants.ts'
 import { STORAGE_MUTANTS } from './storage-mutants.ts'
 import { KEPT_MUTANTS } from './kept-mutants.ts'
 
-export const MUTANTS: readonly Mutant[] = [
-  ...STORAGE_MUTANTS,
-  ...CONSENSUS_MUTANTS,
-  ...CAUSALITY_MUTANTS,
-  ...RECOVERY_MUTANTS,
-  ...FOUNDING_MUTANTS,
-  ...FLEET_MUTANTS,
-  ...KEPT_MUTANTS,
-  ...LAYOUT_MUTANTS,
-  ...REGRESSION_MUTANTS,
-]
+/** By the first word of their files. */
+export const TABLES: Readonly<Record<string, readonly Mutant[]>> = {
+  storage: STORAGE_MUTANTS,
+  consensus: CONSENSUS_MUTANTS,
+  causality: CAUSALITY_MUTANTS,
+  recovery: RECOVERY_MUTANTS,
+  founding: FOUNDING_MUTANTS,
+  fleet: FLEET_MUTANTS,
+  kept: KEPT_MUTANTS,
+  layout: LAYOUT_MUTANTS,
+  regression: REGRESSION_MUTANTS,
+}
+
+export const MUTANTS: readonly Mutant[] = Object.values(TABLES).flat()

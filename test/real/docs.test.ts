@@ -10,7 +10,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { transformSync } from 'esbuild'
 import { checkGroups, generatedPages, writtenPart } from '../../docs/generator/pages.ts'
 import { ASSUMED, podsWith, PREAMBLE, SURROUNDINGS } from './docs-excerpts.ts'
-import { compiledFile } from '../support/built-cli.ts'
+import { compiledFile, moduleFile, MODULES } from '../support/built-cli.ts'
 import { freePorts } from '../support/ports.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -42,7 +42,8 @@ const BLOCKS = PAGES.map((page) => {
 /** Runs `main.mjs` among these files, and returns what it prints. It has to end well, and print no warning. */
 async function run(name: string, files: Readonly<Record<string, string>>): Promise<string> {
   // Inside the compiled package, where `quorate` and its dependencies resolve by name.
-  const folder = compiledFile(`../pages/${name}`)
+  const needsModules = Object.values(files).some((code) => code.includes(MODULES))
+  const folder = (needsModules ? moduleFile : compiledFile)(`../pages/${name}`)
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
   for (const [file, code] of Object.entries(files)) {
@@ -70,7 +71,7 @@ async function runHere(name: string, code: string): Promise<string> {
     .replaceAll('7101', String(links))
     .replaceAll('8080', String(http))
     .replaceAll('/var/lib/quorate', 'data')
-    .replaceAll('@dist', pathToFileURL(compiledFile('.')).href)
+    .replaceAll('@dist', pathToFileURL(moduleFile('.')).href)
   return run(name, { 'main.mjs': main })
 }
 

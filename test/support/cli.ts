@@ -11,7 +11,7 @@ import { sharedCli } from './built-cli.ts'
 import { freePorts } from './ports.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-/** What `npm start` runs. */
+/** The command line without a build. */
 export const SOURCES: readonly string[] = ['--import', 'tsx', path.join(ROOT, 'src', 'cli', 'main.ts')]
 const PUBLISHED: readonly string[] = [sharedCli()]
 

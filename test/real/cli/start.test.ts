@@ -73,7 +73,7 @@ test('start: writes survive a killed replica and a restart; Ctrl-C leaves nothin
 
 test.for([
   ['what is published', undefined],
-  ['the sources, as npm start does', SOURCES],
+  ['the sources', SOURCES],
 ] as const)('start: %s, and when it is killed itself, the replicas notice and stop', async ([, program]) => {
   const started = new Started(place.args, program === undefined ? {} : { program })
   running.push(started)

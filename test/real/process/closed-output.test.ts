@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../src/index.ts'
 import { freePlace } from '../../support/cli.ts'
 import { until } from '../../support/patience.ts'
-import { compiledFile, sharedCli } from '../../support/built-cli.ts'
+import { moduleFile, sharedCli } from '../../support/built-cli.ts'
 
 function unread(args: readonly string[]): ChildProcess {
   const child = spawn(process.execPath, args)
@@ -24,7 +24,7 @@ function answers(address: string): Promise<boolean> {
   )
 }
 
-const importOf = (file: string): string => `await import('${pathToFileURL(compiledFile(file)).href}')`
+const importOf = (file: string): string => `await import('${pathToFileURL(moduleFile(file)).href}')`
 
 test.for([
   'toStderr(line)',

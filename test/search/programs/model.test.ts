@@ -1,11 +1,10 @@
-/** The model test of the public API. `npm run search -- --style program --runs 1000` tries more programs. */
+/** The model test of the public API. The part `programs` of `npm run test:long` tries the seeds up to 2,000. */
 import { aroundAll, expect, test } from 'vitest'
 import { withWorlds, type RunWorld } from '../../../src/tools/virtual/world.ts'
-import { effort } from '../../support/effort.ts'
 import { drawPlan } from '../draw.ts'
 import { examine } from '../search.ts'
 
-const SEEDS = Array.from({ length: effort({ quick: 40, long: 2_000 }) }, (_, at) => at + 1)
+const SEEDS = Array.from({ length: 40 }, (_, at) => at + 1)
 
 let runWorld: RunWorld
 

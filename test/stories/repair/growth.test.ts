@@ -9,6 +9,7 @@ import { ChangeListener } from '../../../src/core/watch/listener.ts'
 import { openNode, startLocalCluster, type LocalCluster, type Node } from '../../../src/index.ts'
 import { keyspacePrefix, RecordWriter } from '../../../src/runtime/storage/disk/level-format.ts'
 import { VirtualStorage } from '../../../src/tools/virtual/storage.ts'
+import { effort } from '../../support/effort.ts'
 import { until } from '../../support/patience.ts'
 import { listOf, REACHABLE, seen } from '../../support/clusters.ts'
 import { inOneWorld } from '../../support/virtual-world.ts'
@@ -17,7 +18,7 @@ inOneWorld()
 
 const PERIOD_MS = 240_000
 const OPTIONS = { replicas: 3, horizonMs: PERIOD_MS, hintAgeMsMax: PERIOD_MS / 8, heartbeatMs: 2_000 } as const
-const [LOGINS, PERIODS] = process.env['TEST_EFFORT'] === 'long' ? [30_000, 14] : [600, 3]
+const [LOGINS, PERIODS] = effort<[number, number]>({ quick: [600, 3], long: [30_000, 14] })
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 

@@ -5,17 +5,19 @@
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'vitest/config'
-import { buildInto, SHARED } from '../built-cli.ts'
+import { writeModules } from '../../../src/build/package.ts'
+import { buildInto, BUNDLED, MODULES, packageIn } from '../built-cli.ts'
 
 const SOURCE = fileURLToPath(new URL('../../../src', import.meta.url))
 /** The configuration and the global set-up are separate instances of this module, in one process. */
 const VARIABLE = 'TEST_DIST'
 
 /** For `server.deps.external`. */
-export const COMPILED = new RegExp(`/${SHARED}/dist/`)
+export const COMPILED = new RegExp(`/(${MODULES}|${BUNDLED})/dist/`)
 
-export function compile(runFolder: string): void {
-  process.env[VARIABLE] = buildInto(path.join(runFolder, SHARED))
+export async function compile(runFolder: string): Promise<void> {
+  process.env[VARIABLE] = buildInto(path.join(runFolder, MODULES))
+  await writeModules(packageIn(path.join(runFolder, BUNDLED)))
 }
 
 export const compiled: Plugin = {

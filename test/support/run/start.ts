@@ -25,7 +25,7 @@ const CLEANER = fileURLToPath(new URL('cleaner.ts', import.meta.url))
 
 let cleaner: ChildProcessByStdio<Writable, null, null> | undefined
 
-export function setup(project: TestProject): void {
+export async function setup(project: TestProject): Promise<void> {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-run-'))
   // Some tests start a program as another user.
   chmodSync(folder, 0o755)
@@ -36,7 +36,7 @@ export function setup(project: TestProject): void {
     stdio: ['pipe', 'ignore', 'inherit'],
   })
   cleaner.unref()
-  compile(folder)
+  await compile(folder)
 }
 
 export async function teardown(): Promise<void> {
