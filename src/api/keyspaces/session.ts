@@ -96,7 +96,8 @@ export class Session {
   /** @internal */
   exposedIn(keyspace: string, key: string): Exposure | undefined {
     const seen = this.#seen.get(keyspace)?.get(key)
-    return seen?.exposedIn !== undefined && seen.endsAtMs <= wallClockMs() ? 'expired' : seen?.exposedIn
+    if (seen?.exposedIn === undefined) return undefined
+    return { layoutNumber: seen.exposedIn, endedAtMs: seen.endsAtMs <= wallClockMs() ? seen.endsAtMs : undefined }
   }
 
   /**
@@ -131,8 +132,14 @@ export class Session {
 
   /** @internal Notes the result of a write. A `ttlMs` is counted from now, which is later than the write has counted it. */
   wrote({ keyspace, key, value, ttlMs = keyspace.ttlMs, expires }: Written, { context, receipt }: PutResult): void {
-    const endsAtMs = value === null ? 0 : (expires ?? wallClockMs() + (ttlMs ?? Infinity))
+    const endsAtMs = value === null ? wallClockMs() : (expires ?? wallClockMs() + (ttlMs ?? Infinity))
     this.see(keyspace.name, key, context, { exposedIn: receipt.exposedIn, endsAtMs })
+  }
+
+  /** @internal Whether a read of the key for this session fails only if one for the other fails too. */
+  isAsSafeAs(other: Session, keyspace: string, key: string): boolean {
+    const seen = this.#seen.get(keyspace)?.get(key)
+    return seen?.exposedIn === undefined || covers(other.seen(keyspace, key) ?? EMPTY_CONTEXT, seen.context)
   }
 
   /** @internal Takes over what another session has seen of a key. */

@@ -24,11 +24,13 @@ interface KeyCall extends CallBase {
   readonly level?: Level | undefined
 }
 
-/**
- * How the state in `atLeast` can have been lost: `Receipt.exposedIn` of the call in which the session has seen it, or `expired` if it
- * has no value any more.
- */
-export type Exposure = number | 'expired'
+/** How the state in `atLeast` can have been lost. */
+export interface Exposure {
+  /** `Receipt.exposedIn` of the call in which the session has seen it. */
+  readonly layoutNumber: number
+  /** When its last value expired or was deleted, in Unix milliseconds. `undefined` while it has one. */
+  readonly endedAtMs: number | undefined
+}
 
 export interface GetCall extends KeyCall {
   readonly kind: 'get'

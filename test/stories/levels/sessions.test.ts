@@ -314,3 +314,20 @@ test.for<[string, string, (drafts: Drafts) => Promise<unknown>]>([
     await expect(drafts.get(key)).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
   }),
 )
+
+test('a lost delete has not seen the value that the others have: the session does not read that value', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    const drafts = await beforeLostPod(rack, true, async (own) => {
+      await rack.node('a').map('drafts').set('mine', 'unseen')
+      await sleep(100)
+      await own.delete('mine')
+    })
+    await expect(drafts.get('mine')).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+  }))
+
+test('a key that has expired is set anew by another caller, after a pod was lost: the session reads the new value', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    const drafts = await beforeLostPod(rack, true, (own) => own.set('mine', 'first', { ttlMs: 5_000 }))
+    await rack.node('b').map('drafts').set('mine', 'second', { level: 'all' })
+    expect(await drafts.get('mine')).toBe('second')
+  }))
