@@ -1,5 +1,6 @@
 /** `openNode` and `connect`: with the ids and addresses of the replicas, or with discovery. */
 import { checkObject } from '../core/base/shape.ts'
+import { emitWarning } from '../runtime/system/log-output.ts'
 import { checkLogger, log } from '../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from './discovery/connect.ts'
 import { usesDiscovery, type FleetOptions } from './discovery/fleet-options.ts'
@@ -36,9 +37,11 @@ export function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
 }
 
 function warnOfUnused({ cacheBytesMax, dataDir, logger }: NodeOptions | FleetOptions): void {
-  if (cacheBytesMax === undefined || dataDir !== undefined || logger === undefined) return
+  if (cacheBytesMax === undefined || dataDir !== undefined) return
+  const warning = 'cacheBytesMax is not used: without a dataDir, all data is in memory'
   checkLogger(logger)
-  log(logger, 'warn', 'quorate: cacheBytesMax is not used: without a dataDir, all data is in memory')
+  if (logger === undefined) emitWarning(warning, 'QuorateWarning')
+  else log(logger, 'warn', `quorate: ${warning}`)
 }
 
 /**

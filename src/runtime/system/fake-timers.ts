@@ -1,8 +1,9 @@
 /** Explains fake timers that were switched on before quorate was loaded, so that it never saw the real ones (timers.ts). */
+import timers from 'node:timers'
 import promised from 'node:timers/promises'
 import { invalid } from '../../core/base/errors.ts'
 import { emitWarning } from './log-output.ts'
-import { hasOnlyFakes, setImmediate } from './timers.ts'
+import { hasOnlyFakes, isFake, setImmediate } from './timers.ts'
 
 /** Fake timers that advance by themselves do so every 20 ms by default. */
 const PROBE_MS = 250
@@ -20,6 +21,7 @@ async function probe(): Promise<void> {
   // Test runners put their fake on the object, and leave the method of its class alone.
   const realWait = (Object.getPrototypeOf(scheduler) as typeof scheduler).wait.call(scheduler, PROBE_MS)
   const advances = await Promise.race([new Promise<boolean>((resolve) => void setImmediate(resolve, true)), realWait])
-  if (advances !== true) throw invalid(`${CAUSE}, so no call could end. ${REMEDY}`)
+  // After a long turn of the event loop, even a real immediate comes after the timer.
+  if (advances !== true && isFake(timers.setImmediate)) throw invalid(`${CAUSE}, so no call could end. ${REMEDY}`)
   emitWarning(`${CAUSE}, so its timeouts and heartbeats follow them. ${REMEDY}`, 'QuorateWarning')
 }

@@ -139,6 +139,10 @@ export function resolveKeyspace<V>(
   checkName(name)
   checkObject(options, 'the argument with the options of a keyspace')
   if (options.mode === 'cp') return resolveRegisters(name, options, cluster)
+  const ofCp = Object.entries(options).find(
+    ([field, value]) => value !== undefined && CP_FIELDS.includes(field) && !KEYSPACE_FIELDS.includes(field),
+  )
+  if (ofCp !== undefined) throw invalid(`${shown(ofCp[0])} is not an option of a keyspace: use it with mode: 'cp'`)
   checkFields(options, KEYSPACE_FIELDS, 'a keyspace')
   checkMode(options.mode)
   const definition: KeyspaceDefinition = {
