@@ -328,5 +328,25 @@ export function allOf<T>(
   const isUniform = results.size === 0 && all.every((other) => other.outcome === error.outcome)
   const ofAll = isUniform ? error.outcome : 'unknown'
   const isFinal = all.some(({ retry }) => retry === 'no') || (isConditional && ofAll !== 'none')
-  throw restated(error, { message, key, outcome: ofAll, retry: isFinal ? 'no' : 'safe', operation: undefined })
+  const failure = restated(error, {
+    message,
+    key,
+    outcome: ofAll,
+    retry: isFinal ? 'no' : 'safe',
+    operation: undefined,
+  })
+  if (results.size > 0) PARTLY_DONE.add(failure)
+  throw failure
+}
+
+const PARTLY_DONE = new WeakSet<object>()
+
+/** @internal Whether this is an error of `allOf` for a call in which some keys have succeeded. */
+export function isPartlyDone(error: unknown): boolean {
+  return error instanceof QuorateError && PARTLY_DONE.has(error)
+}
+
+/** @internal Whether keys of a `guarded` read have failed. Reading its `errors` would lift the guard. */
+export function hasFailedKeys(read: Many<unknown>): boolean {
+  return Object.hasOwn(read.results, 'size')
 }

@@ -3,9 +3,10 @@
  *
  * A read through a handle with a weak level creates its map with the default options, so that the handle goes on working in a
  * partition. No program has chosen those options, so they should not lock out the program that owns the map. Its quorums replace
- * them by an ordinary change of the options, which keeps every write that is made meanwhile. A map with a record is in use, and
- * stays as it is.
+ * them by an ordinary change of the options, which keeps every write that is made meanwhile. A map that has a record, or has had
+ * one, is in use, and stays as it is.
  */
+import type { CollectionsResult } from '../../core/ap/collection-survey.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
@@ -15,6 +16,7 @@ import {
   type KeyspaceDefinition,
 } from '../../core/model/options/keyspace-definition.ts'
 import { firstStep } from '../../core/registry/revision-steps.ts'
+import { PassThrough, start } from '../calls/tickets.ts'
 import { alter, configOf, type Alteration } from './alter.ts'
 import { pageOf } from './keyspace-calls.ts'
 
@@ -36,11 +38,25 @@ export async function claim({ coordinator, config, membership, present, offer }:
   const options = { timeoutMs: Math.ceil(TIMEOUT_SHARE * config.limits.timeoutMs) }
   try {
     proveQuorums({ definition: firstStep(present, wanted) }, membership)
-    const scanned = configOf({ coordinator, config }, present)
-    const { entries, next } = await pageOf(scanned, { prefix: '', after: '', limit: 1 }, { ...options, level: 'all' })
-    if (entries.length === 0 && next === undefined)
+    if (await isUnused({ coordinator, config, present }, options))
       await alter({ coordinator, config, present, wanted, ifUnclaimed: true }, options)
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error
   }
+}
+
+async function isUnused(
+  claimed: Omit<Claim, 'membership' | 'offer'>,
+  options: { timeoutMs: number },
+): Promise<boolean> {
+  const config = configOf(claimed, claimed.present)
+  const { entries, next } = await pageOf(config, { prefix: '', after: '', limit: 1 }, { ...options, level: 'all' })
+  if (entries.length > 0 || next !== undefined) return false
+  const tag = new PassThrough<CollectionsResult>()
+  const { members } = await start(
+    config.gate,
+    { kind: 'collections', tag, keyspace: config.opened(), ...options },
+    undefined,
+  )
+  return members.every(({ recorded }) => recorded === 0)
 }

@@ -36,12 +36,15 @@ interface Member extends WaitingChange {
   readonly calledAtMs: number
   readonly resolve: (receipt: Receipt) => void
   readonly reject: (error: unknown) => void
-  isSent: boolean
+  /** `alone`: the write has its signal. */
+  sent: 'no' | 'shared' | 'alone'
 }
 
 interface Fold {
   readonly first: WaitingChange
   readonly members: Set<Member>
+  /** What it waits as: that of its last change. */
+  readonly kind: { -readonly [Name in keyof WriteKind]: WriteKind[Name] }
 }
 
 interface FoldConfig {
@@ -74,11 +77,9 @@ export class FoldedChanges {
     const folds = this.#open.get(key) ?? new Map<string, Fold>()
     const last = folds.get(part)
     if (last !== undefined && isAlike(last.first, change)) return last
-    const fold = { first: change, members: new Set<Member>() }
+    const fold = { first: change, members: new Set<Member>(), kind: { ...kind } }
     this.#open.set(key, folds.set(part, fold))
-    // Its effect is not known yet, so it waits for every change of its part.
-    const waiting = { ...kind, effect: fold }
-    void this.#config.order.wait(key, waiting, { signal: undefined, leftMs: allowance.leftMs }, async () => {
+    void this.#config.order.wait(key, fold.kind, { signal: undefined, leftMs: allowance.leftMs }, async () => {
       if (this.#open.get(key)?.get(part) === fold) this.#close(key, part)
       this.#send([...fold.members])
     })
@@ -90,25 +91,28 @@ export class FoldedChanges {
     if (folds?.delete(part) === true && folds.size === 0) this.#open.delete(key)
   }
 
-  #join({ members }: Fold, change: WaitingChange): Promise<Receipt> {
+  #join({ members, kind }: Fold, change: WaitingChange): Promise<Receipt> {
     const { signal } = change.allowance
     let removeAbortListener: (() => void) | undefined
     return new Promise<Receipt>((resolve, reject) => {
       // Deferred, so that a tight retry loop lets the process read its sockets.
       if (members.size >= this.#config.inFlightMax) return void setImmediate(reject, tooManyWrites(members.size))
-      const member = {
+      const member: Member = {
         ...change,
         send: bound(change.send),
         calledAtMs: performance.now(),
         resolve,
         reject,
-        isSent: false,
+        sent: 'no',
       }
       members.add(member)
+      kind.effect = change.kind.effect
       const abort = (): void => {
-        if (member.isSent && members.size === 1) return
+        if (member.sent === 'alone') return
         members.delete(member)
-        reject(abortedWrite(member))
+        // Another change may be the last one now, so the fold waits for every change of its part.
+        kind.effect = member
+        reject(abortedWrite({ isSent: member.sent === 'shared' }))
       }
       removeAbortListener = signal && onAbort(signal, abort)
     }).finally(removeAbortListener)
@@ -120,9 +124,9 @@ export class FoldedChanges {
     if (oldest === undefined || last === undefined) return
     const { keyspace, key, kind, session } = last
     const replaced = members.slice(0, -1)
-    for (const member of members) member.isSent = true
+    for (const member of members) member.sent = replaced.length === 0 ? 'alone' : 'shared'
     for (const member of replaced) session?.follow(member.session, keyspace.name, key)
-    const signal = replaced.length === 0 ? last.allowance.signal : undefined
+    const signal = last.sent === 'alone' ? last.allowance.signal : undefined
     const sending = (async () => last.send({ signal, timeoutMs: oldest.allowance.left.timeoutMs }))()
     const sent = this.#config.order.track(key, kind, sending)
     for (const member of replaced) {
@@ -148,15 +152,24 @@ function isAlike(one: WaitingChange, other: WaitingChange): boolean {
     one.keyspace === other.keyspace &&
     one.level === other.level &&
     one.readFirst === other.readFirst &&
-    (one.session === undefined) === (other.session === undefined) &&
+    canShareRead(one, other) &&
     one.allowance.timeoutMs === other.allowance.timeoutMs
   )
+}
+
+/** A session whose earlier write may be out of reach must not make the changes of others fail. */
+function canShareRead(
+  { session: one, keyspace: { name }, key }: WaitingChange,
+  { session: other }: WaitingChange,
+): boolean {
+  if (one === undefined || other === undefined) return one === other
+  return one.isAsSafeAs(other, name, key) && other.isAsSafeAs(one, name, key)
 }
 
 /** The error of a replaced change. It must not get the `operation` of the change that was sent, whose retry it would then stand for. */
 function unsent(error: unknown): unknown {
   if (!(error instanceof QuorateError)) return error
   const message = `this change was not sent, since a later one was to replace it, and that one has failed: ${error.message}`
-  const retry = error.retry === 'same-operation' ? 'safe' : error.retry
+  const retry = error.retry === 'same-operation' || error.code === 'QUORATE_LIMIT' ? 'safe' : error.retry
   return restated(error, { message, outcome: 'none', retry, operation: undefined })
 }

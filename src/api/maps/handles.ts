@@ -55,6 +55,7 @@ import { ApMap, type ApMapConfig } from './ap-map.ts'
 import { CpMap } from './cp-map.ts'
 import { FoldedChanges } from './folded-changes.ts'
 import { HandleCache, type Prepared } from './handle-cache.ts'
+import { RepeatOrder } from './repeat-order.ts'
 import { MapBinding, type SharedBackend } from './map-binding.ts'
 import { MapMemory } from './map-memory.ts'
 import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
@@ -85,7 +86,7 @@ interface Request {
   readonly adopts?: true
   /** The definition to offer in place of the named options and the defaults. */
   readonly offer?: KeyspaceDefinition
-  /** Whether a read creates the keyspace, with options that no program has chosen. */
+  /** Whether a keyspace that it creates is left to an owner (keyspaces/first-owner.ts). */
   readonly isUnclaimed?: true
 }
 
@@ -104,6 +105,7 @@ interface Opening {
 interface Openings {
   readonly byOptions: Map<string, Opening>
   latest: Opening | undefined
+  readonly repeats: RepeatOrder
 }
 
 /** Makes the handles of one name and one set of options. Only `resolve` differs between them. */
@@ -282,11 +284,12 @@ export class KeyspaceHandles {
     checkReadFirst(readFirst, others.mode)
     const level = plainLevel(levelIn({ level: given }), this.#parts.membership.members)
     // A watcher of a handle without options asks the registry first, and a handle with a bound has to work without it.
-    const request =
+    const asked =
       Object.values(others).every((value) => value === undefined) && maxStaleMs === undefined
         ? withoutOptions(name)
         : this.#requestFor(name, others)
     const apLevel = level === 'stale' || level === 'linearizable' ? undefined : level
+    const request = leavesQuorumsOpen(asked, apLevel) ? { ...asked, isUnclaimed: true as const } : asked
     this.#use(name, apLevel)
     if (isTyped(others)) return this.#typedMaker(request, { level, maxStaleMs, readFirst })
     this.#openLikeLatest(request)
@@ -298,9 +301,10 @@ export class KeyspaceHandles {
     const { limits, gate } = this.#parts
     const { inFlightMax, timeoutMs: storeMs, valueBytesMax } = limits
     const [turns, timeoutMs] = [this.#turns, request.local.timeoutMs ?? storeMs]
+    const { repeats } = this.#openingsOf(name)
     const copier: Copier = (value) => copyOfValue(value, valueBytesMax)
     const make: Maker['make'] = (resolve) => {
-      const binding = new MapBinding(backend, resolve)
+      const binding = new MapBinding(backend, repeats, resolve)
       const copierUntilOpen = (): Copier | undefined => (binding.isOpen && turns.isIdle(name) ? undefined : copier)
       const reader = (looking: Looking): unknown => binding.reader(looking)
       const settings = {
@@ -368,19 +372,19 @@ export class KeyspaceHandles {
     }
     const isOpen = (): boolean => !(find() instanceof Promise) && config?.opened() !== undefined
     const check = (): Promise<unknown> | undefined => (adopts && isOpen() ? this.registered(request.name) : undefined)
-    return { get, reader, isOpen, isCurrent: () => this.#isCurrent(config), check, successor }
+    const [hasKeyspace, isCurrent] = [() => config !== undefined, () => this.#isCurrent(config)]
+    return { get, reader, isOpen, hasKeyspace, isCurrent, check, successor }
   }
 
   /**
    * A handle with a weaker level is meant to go on in a partition, where no keyspace can be created. So its read creates the keyspace
-   * while a majority answers, and leaves it unclaimed (keyspaces/first-owner.ts). Resolves to false if it has not, as for a misspelt
-   * level or a client that may only read.
+   * while a majority answers. Resolves to false if it has not, as for a misspelt level or a client that may only read.
    */
   async #createsFor(request: Request, level: Level | undefined, absence: Receipt): Promise<boolean> {
     if (MAJORITY_LEVELS.has(level) || !absence.strict) return false
     try {
       this.#checkLevel(request, 'any key', readLevelOf(level))
-      await this.#open({ ...request, isUnclaimed: true }, this.#openingOf(request))
+      await this.#open(request, this.#openingOf(request))
       return true
     } catch (error) {
       if (error instanceof QuorateError) return false
@@ -486,7 +490,8 @@ export class KeyspaceHandles {
 
   #openingsOf(name: string): Openings {
     let openings = this.#openings.get(name)
-    if (openings === undefined) this.#openings.set(name, (openings = { byOptions: new Map(), latest: undefined }))
+    if (openings === undefined)
+      this.#openings.set(name, (openings = { byOptions: new Map(), latest: undefined, repeats: new RepeatOrder() }))
     return openings
   }
 
@@ -625,6 +630,11 @@ function namesOptions({ named: { type, ...others }, adopts, offer }: Request): b
 
 /** Calls at these levels need a majority in any case. */
 const MAJORITY_LEVELS: ReadonlySet<unknown> = new Set([undefined, 'quorum', 'each-quorum', 'all'])
+
+/** Whether a handle has a weak level, and has no use for the quorums that it would register. */
+function leavesQuorumsOpen({ named: { mode, n, read, write, sloppy } }: Request, level: Level | undefined): boolean {
+  return !MAJORITY_LEVELS.has(level) && mode !== 'cp' && (n ?? read ?? write ?? sloppy) === undefined
+}
 
 /** The keyspace as one read has found it: absent. */
 function absent(config: KeyspaceConfig, absence: Receipt): KeyspaceConfig {

@@ -10,6 +10,7 @@
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { isThenable } from '../../core/base/shape.ts'
 import { checkTimeout, type CpKeyspaceOptions, type KeyspaceOptions } from '../../core/model/options/options.ts'
 import { CallName, errorOfCall, ownFunction } from '../calls/call-errors.ts'
 import {
@@ -36,7 +37,7 @@ import { called } from '../calls/tickets.ts'
 import { performance } from '../../runtime/system/timers.ts'
 import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
-import { allOf, checkPairs, gathered, type MapValues, type Many } from '../calls/many.ts'
+import { allOf, checkPairs, gathered, hasFailedKeys, type MapValues, type Many } from '../calls/many.ts'
 import { lookingOf } from '../keyspaces/keyspace-calls.ts'
 import type { Looking } from '../keyspaces/keyspace-finder.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
@@ -168,11 +169,21 @@ export interface MapSettings {
 
 export type Copier = <T>(value: T) => T
 
+/** @internal A call that may have to be made again. */
+export interface Attempt<T> {
+  readonly isWrite: boolean
+  readonly call: () => Promise<T>
+  readonly repeat: () => Promise<T>
+  /** For a read of many keys, which resolves even if they have failed. */
+  readonly isAnswer?: ((result: T) => boolean) | undefined
+}
+
 /** @internal As in map-binding.ts. */
 export interface Binding {
   readonly isBound: boolean
   readonly isOpen: boolean
-  attempt<T>(call: (isRepeat: boolean) => Promise<T>, hidesErrors?: boolean): Promise<T>
+  bind(): void
+  attempt<T>(attempt: Attempt<T>): Promise<T>
   attemptWatch<T>(begin: () => Promise<T>): Promise<T>
 }
 
@@ -181,8 +192,11 @@ export type Later<V> = MapBackend<V> | Promise<MapBackend<V>>
 type Run<V, Options, Out> = (backend: MapBackend<V>, left: Options) => Promise<Out>
 type Listing = 'entries' | 'keys' | 'values'
 type Pairs = Iterable<readonly [key: string, value: unknown]>
-/** A call takes a function, or keys or pairs in place of a key, or a CP map. That last kind must not create an AP map. */
-type Takes = 'function' | 'keys' | 'pairs' | 'cp'
+/**
+ * A call takes a function, or keys or pairs in place of a key, or an empty list of those, or a CP map. That last kind must not create
+ * an AP map.
+ */
+type Takes = 'function' | 'keys' | 'pairs' | 'nothing' | 'cp'
 
 /** The limits of a call that waits for a handle to open. */
 interface Wait<Options> extends CallOptions, RetryOptions {
@@ -376,7 +390,7 @@ export class ReplicatedMap<V = unknown> {
   update(key: string, change: MapChange<V>, options?: MapSetOptions & ReadStepOptions): Promise<V> {
     return called('update', this, key, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
-      const made = hasLimit ? ownFunction(change) : givenUpAfter(this.#timeoutMs, ownFunction(change))
+      const made = this.#binding(hasLimit ? ownFunction(change) : givenUpAfter(this.#timeoutMs, ownFunction(change)))
       return this.#write(
         key,
         options,
@@ -398,7 +412,7 @@ export class ReplicatedMap<V = unknown> {
   ): Promise<(V | undefined)[]> {
     return called('transact', this, undefined, () => {
       const hasLimit = checked(() => typeof change !== 'function' || options?.timeoutMs !== undefined)
-      const made = hasLimit ? change : givenUpAfter(this.#timeoutMs, change)
+      const made = this.#binding(hasLimit ? change : givenUpAfter(this.#timeoutMs, change))
       const given = this.#copyOf(keys)
       return this.#change(
         options,
@@ -412,7 +426,8 @@ export class ReplicatedMap<V = unknown> {
   getMany<_L extends Level>(keys: readonly string[], options?: MapGetOptions): Promise<MapValues<V>> {
     return called('getMany', this, undefined, () => {
       const given = this.#copyOf(keys)
-      return this.#read(options, (backend, left) => backend.getMany(given, this.#leveled(left, 'read')), 'keys')
+      const takes = Array.isArray(given) && given.length === 0 ? 'nothing' : 'keys'
+      return this.#read(options, (backend, left) => backend.getMany(given, this.#leveled(left, 'read')), takes)
     })
   }
 
@@ -525,7 +540,7 @@ export class ReplicatedMap<V = unknown> {
       return pages.next()
     }
     try {
-      const first = await (this.#unbound?.attempt(begin) ?? begin())
+      const first = await (this.#unbound?.attempt({ isWrite: false, call: begin, repeat: begin }) ?? begin())
       if (first.done === true) return
       yield first.value
       yield* pages ?? []
@@ -583,6 +598,17 @@ export class ReplicatedMap<V = unknown> {
     return binding?.isBound === false ? binding : undefined
   }
 
+  /** An asynchronous function runs after a read, and can run for long. A drop in that time ends its call. */
+  #binding<In, Out>(change: (value: In) => Out): (value: In) => Out {
+    const binding = this.#unbound
+    if (binding === undefined || typeof change !== 'function') return change
+    return (value) => {
+      const made = change(value)
+      if (isThenable(made)) binding.bind()
+      return made
+    }
+  }
+
   #copier(): Copier | undefined {
     return this.#unbound === undefined ? this.#settings.copierUntilOpen?.() : this.#settings.copier
   }
@@ -590,22 +616,25 @@ export class ReplicatedMap<V = unknown> {
   /** Makes a call. That of a handle which is not bound is made again if its keyspace was dropped, in the time that it has left. */
   #attempt<T, Options extends CallOptions | undefined>(
     options: Options,
-    takes: Takes | undefined,
+    { isWrite, takes }: { readonly isWrite: boolean; readonly takes: Takes | undefined },
     call: (left: Options) => Promise<T>,
   ): Promise<T> {
     const binding = this.#unbound
-    if (binding === undefined) return call(options)
+    if (binding === undefined || takes === 'nothing') return call(options)
     const calledAtMs = performance.now()
     const given = isPlain(options) ? checked(() => ({ ...options })) : options
     const repeat = (): Promise<T> => {
       const { timeoutMs = this.#timeoutMs, optionsWith } = this.#waitOf(given, takes)
       return call(optionsWith(Math.max(1, Math.ceil(timeoutMs - (performance.now() - calledAtMs)))))
     }
-    return binding.attempt((isRepeat) => (isRepeat ? repeat() : call(given)), takes === 'keys')
+    const isAnswer = takes === 'keys' ? (result: T) => !hasFailedKeys(result as Many<unknown>) : undefined
+    return binding.attempt({ isWrite, call: () => call(given), repeat, isAnswer })
   }
 
-  #read<T>(options: MapGetOptions | undefined, run: Run<V, MapGetOptions | undefined, T>, takes?: 'keys'): Promise<T> {
-    return this.#attempt(options, takes, (left) => this.#run(left, run, this.#reader(this.#lookingFor(left, 'read'))))
+  #read<T>(options: MapGetOptions | undefined, run: Run<V, MapGetOptions | undefined, T>, takes?: Takes): Promise<T> {
+    return this.#attempt(options, { isWrite: false, takes }, (left) =>
+      this.#run(left, run, this.#reader(this.#lookingFor(left, 'read'))),
+    )
   }
 
   /** For a write that only a CP map has, and that takes no turn. */
@@ -614,7 +643,7 @@ export class ReplicatedMap<V = unknown> {
     run: Run<V, Options, T>,
     takes?: Takes,
   ): Promise<T> {
-    return this.#attempt(options, takes, (left) => this.#run(left, run, this.#reader(), takes))
+    return this.#attempt(options, { isWrite: true, takes }, (left) => this.#run(left, run, this.#reader(), takes))
   }
 
   #copyOf(keys: readonly string[]): readonly string[] {
@@ -642,7 +671,9 @@ export class ReplicatedMap<V = unknown> {
     run: Run<V, Options, T>,
     takes?: Takes,
   ): Promise<T> {
-    return this.#attempt(options, takes, (left) => this.#writeInTurn(target, left, run, takes))
+    const isEmpty = Array.isArray(target) && target.length === 0
+    const how = { isWrite: true, takes: isEmpty ? 'nothing' : takes } as const
+    return this.#attempt(options, how, (left) => this.#writeInTurn(target, left, run, takes))
   }
 
   /** As `#run`, but behind the earlier writes of its key, or of the keys of its pairs, that wait for a handle. */

@@ -23,9 +23,8 @@ const FIELDS = ['mode', 'n', 'read', 'write', 'conflicts', 'sloppy', 'leader', '
 
 type Field = (typeof FIELDS)[number]
 
-const CREATED_BY_READ =
-  "A read through a handle with a level such as 'one' has created it with the default options, so name your options in that handle " +
-  'too. Such a map takes other quorums by itself only while it is empty and all replicas answer. For other options, drop it.'
+/** The options that an unclaimed keyspace takes from its first owner. */
+const CLAIMED: ReadonlySet<Field> = new Set(['read', 'write', 'sloppy'])
 
 /** The error for a handle that cannot use the keyspace; `undefined` if it can. */
 export function findMismatch(
@@ -99,8 +98,17 @@ function mismatchError(
     advice = `Its values have the type ${type}: open it with { type: '${type}' }, or choose another name.`
   else if (fields.includes('mode') || (mode === 'cp' && fields.includes('conflicts')))
     advice = `Open it with { mode: '${mode}' }, or choose another name.`
-  const message = `keyspace ${name} is registered with other options: ${list.join(', ')}. ${advice}${isUnclaimed === true ? ` ${CREATED_BY_READ}` : ''}`
+  const message = `keyspace ${name} is registered with other options: ${list.join(', ')}. ${advice}${isUnclaimed === true ? ` ${causeOfDefaults(fields)}` : ''}`
   return new QuorateError('QUORATE_KEYSPACE_MISMATCH', message)
+}
+
+function causeOfDefaults(fields: readonly Field[]): string {
+  const cause =
+    "A handle with a level such as 'one' has created it with the default options, which even its first read does."
+  return fields.every((field) => CLAIMED.has(field))
+    ? `${cause} If it has never had a key, it takes your quorums once all replicas answer and run 0.7.0 or later: try again then. ` +
+        'Otherwise change them with quorate alter.'
+    : `${cause} Name your options in that handle too, and drop the map if it is empty.`
 }
 
 /** A missing value stands for a flag that is off, or for no type. Users of a CP keyspace never see its `conflicts`. */

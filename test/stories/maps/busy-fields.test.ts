@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Node, QuorateError } from '../../../src/index.ts'
+import { errorOf } from '../../support/clusters.ts'
 import { inRack, type Rack } from '../../support/rack.ts'
 
 const ROUND_TRIP_MS = 70
@@ -126,4 +127,42 @@ test('the change that is sent fails: the one that it replaces was not written, a
       ['none', 'safe', false],
       ['below-level', 'same-operation', true],
     ])
+  }))
+
+test('a session has seen a write that is out of reach: its change fails, and that of another session does not', () =>
+  farApart(async (store, rack) => {
+    const lost = rack.node('c').session()
+    await accountsOf(rack.node('c')).get('alice')
+    rack.cutOff('c')
+    await sleep(3_000)
+    await accountsOf(rack.node('c')).with(lost).set('alice', 'name', 0, { level: 'one' })
+    const healthy = accountsOf(store).with(store.session())
+    const handles = [accountsOf(store), accountsOf(store).with(store.session(lost.token)), healthy]
+    const results = await Promise.allSettled(handles.map((accounts, at) => accounts.set('alice', 'seen', at)))
+    expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled'])
+    expect(await healthy.get('alice')).toEqual({ seen: 2 })
+  }))
+
+test('one signal aborts all changes of a write that is under way: each ends at once', () =>
+  farApart(async (store) => {
+    const [accounts, stop] = [accountsOf(store), new AbortController()]
+    const first = accounts.set('alice', 'seen', 0)
+    const folded = [1, 2].map((value) => errorOf(accounts.set('alice', 'seen', value, { signal: stop.signal })))
+    await first
+    await sleep(1)
+    stop.abort()
+    expect((await Promise.all(folded)).map(({ code, outcome }) => `${code} ${outcome}`)).toEqual(
+      folded.map(() => 'QUORATE_ABORTED unknown'),
+    )
+  }))
+
+test('additions with different timeouts behind a removal: start together', () =>
+  farApart(async (store) => {
+    const [rooms, beganAtMs] = [roomsOf(store), performance.now()]
+    const removed = rooms.remove('hall', 'bob')
+    await Promise.all([
+      removed,
+      ...Array.from({ length: 20 }, (_, at) => rooms.add('hall', 'bob', { timeoutMs: 4_000 + at })),
+    ])
+    expect(performance.now() - beganAtMs).toBeLessThan(4 * ROUND_TRIP_MS)
   }))

@@ -6,7 +6,7 @@ import { errorOf } from '../../support/clusters.ts'
 import { inRack, type Rack } from '../../support/rack.ts'
 
 function afterRead(story: (rack: Rack) => Promise<void>): Promise<void> {
-  return inRack({}, async (rack) => {
+  return inRack({ horizonMs: 8_000, hintAgeMsMax: 4_000 }, async (rack) => {
     await rack.named('abc')
     await sleep(3_000)
     await rack.node('a').map('flags', { level: 'one' }).get('sale')
@@ -19,7 +19,7 @@ const DEFAULTS = { name: 'flags', mode: 'ap', n: 3, read: '2', write: '2', confl
 
 async function expectRefusal(call: Promise<unknown>, namesRead: boolean): Promise<void> {
   const { code, message } = await errorOf(call)
-  expect([code, message.includes('A read through a handle')]).toEqual(['QUORATE_KEYSPACE_MISMATCH', namesRead])
+  expect([code, message.includes('A handle with a level such as')]).toEqual(['QUORATE_KEYSPACE_MISMATCH', namesRead])
 }
 
 test.for<[MapOptions, object]>([
@@ -83,6 +83,15 @@ test('a program has named the default quorums: they stay, although the map is em
 test.for<[string, (rack: Rack) => Promise<unknown>, MapOptions]>([
   ['the map has a key', (rack) => rack.node('a').map('flags', { level: 'one' }).set('old', 1), { r: 1, w: 1 }],
   ['the map has a tombstone', (rack) => rack.node('a').map('flags').delete('old'), { r: 1, w: 1 }],
+  [
+    'the map has had a key',
+    async (rack) => {
+      await rack.node('a').map('flags').delete('old')
+      await sleep(40_000)
+      expect(rack.node('a').status().reaping.erased).toBe(1)
+    },
+    { r: 1, w: 1 },
+  ],
   ['the owner needs another mode', async () => {}, { mode: 'cp' }],
   ['the owner needs another n', async () => {}, { n: 1 }],
 ])('%s: the owner is refused, and told of the read', ([, prepare, options]) =>
@@ -105,4 +114,22 @@ test.for([false, true])('the reader is cut off, and has written: %s. Its write d
     await (writes ? expectRefusal(owner.set('sale', true), true) : owner.set('sale', true))
     expect([await reader.has('old'), await reader.has('sale')]).toEqual([writes, !writes])
   }),
+)
+
+test.for([{ type: 'counter' }, { conflicts: 'lww' }] as const)(
+  'a reader that names only %j: leaves the quorums to the owner too',
+  (kind) =>
+    inRack({}, async (rack) => {
+      await rack.named('abc')
+      await sleep(3_000)
+      await rack
+        .node('a')
+        .map('flags', { ...kind, level: 'one' } as MapOptions)
+        .get('sale')
+      await rack
+        .node('b')
+        .map('flags', { ...kind, r: 1, w: 3 } as MapOptions)
+        .get('sale')
+      expect(await rack.node('c').registered('flags')).toMatchObject({ ...kind, read: '1', write: '3' })
+    }),
 )

@@ -141,3 +141,45 @@ test.for<[string, MapOptions, MapOptions]>([
     expect(rack.log.filter((line) => line.includes(`option ${option} of map seats has no effect`))).toHaveLength(1)
   }),
 )
+
+test('a client has not heard of a drop: a set behind a large setMany stays behind it', () =>
+  withClient(async (client, rack) => {
+    await client.map('rows').set('row-0', 'dropped')
+    await rack.node('a').dropKeyspace('rows')
+    const rows = Array.from({ length: 5_000 }, (_, at) => [`row-${at}`, 'old'] as const)
+    await Promise.all([client.map('rows').setMany(rows), client.map('rows').set('row-4999', 'new')])
+    expect(await rack.node('b').map('rows').get('row-4999')).toBe('new')
+  }))
+
+test.for<[string, (rows: ReplicatedMap) => Promise<unknown>]>([
+  ['a slow update', (rows) => rows.update('row', () => sleep(2_000, 1))],
+  ['a long setMany', (rows) => rows.setMany(Array.from({ length: 40_000 }, (_, at) => [`row-${at}`, at] as const))],
+])('a drop during %s through a new handle: ends it, and the map stays dropped', ([, call]) =>
+  withClient(async (client, rack) => {
+    await client.map('rows').set('first', 1)
+    const failed = errorOf(call(client.map('rows')))
+    await sleep(3 * ROUND_TRIP_MS)
+    await rack.node('a').dropKeyspace('rows')
+    expect([(await failed).code, await rack.node('a').registered('rows')]).toEqual([
+      'QUORATE_KEYSPACE_DROPPED',
+      undefined,
+    ])
+  }),
+)
+
+test('a handle that has only watched: ends with the drop', () =>
+  withClient(async (client, rack) => {
+    const carts = client.map<string[]>('carts', { r: 2, w: 2 })
+    await firstEvent(carts)
+    await rack.node('a').dropKeyspace('carts')
+    expect((await errorOf(carts.get('alice'))).code).toBe('QUORATE_KEYSPACE_DROPPED')
+  }))
+
+test('calls without keys through a new handle: do not bind it to a dropped map', () =>
+  withClient(async (client, rack) => {
+    await client.map('carts').set('alice', 1)
+    await rack.node('a').dropKeyspace('carts')
+    const carts = client.map('carts')
+    await Promise.all([carts.getMany([]), carts.setMany([])])
+    expect(await carts.get('alice')).toBeUndefined()
+  }))

@@ -46,7 +46,7 @@ export interface KeyspaceDefinition {
    */
   readonly keepsCopies?: true
   /**
-   * @internal Whether a read has created the keyspace with the default options, and no handle has named options for it since.
+   * @internal Whether a handle with a weak level has created the keyspace with the default quorums, and no other has offered any since.
    * Omitted if not. It is no part of the canonical text either.
    */
   readonly isUnclaimed?: true
