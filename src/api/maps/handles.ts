@@ -631,7 +631,7 @@ function namesOptions({ named: { type, ...others }, adopts, offer }: Request): b
 /** Calls at these levels need a majority in any case. */
 const MAJORITY_LEVELS: ReadonlySet<unknown> = new Set([undefined, 'quorum', 'each-quorum', 'all'])
 
-/** Whether a handle has a weak level, and has no use for the quorums that it would register. */
+/** Whether a handle has a weak level, and names none of the options that an owner may choose later. */
 function leavesQuorumsOpen({ named: { mode, n, read, write, sloppy } }: Request, level: Level | undefined): boolean {
   return !MAJORITY_LEVELS.has(level) && mode !== 'cp' && (n ?? read ?? write ?? sloppy) === undefined
 }

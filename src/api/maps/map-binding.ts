@@ -78,11 +78,12 @@ export class MapBinding<V> implements Binding {
     const { trial, used, error } = failure
     const isDropped = error instanceof QuorateError && error.code === 'QUORATE_KEYSPACE_DROPPED'
     if (isPartlyDone(error)) this.bind()
-    if (!isDropped || this.#renew() === used) {
+    try {
+      if (!isDropped || this.#renew() === used) throw error
+      if (attempt.isWrite) await this.#order.turnOf(trial)
+    } finally {
       this.#order.ended(trial)
-      throw error
     }
-    if (attempt.isWrite) await this.#order.turnOf(trial)
     return this.#repeat(attempt)
   }
 
