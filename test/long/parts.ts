@@ -1,4 +1,4 @@
-/** The parts of `npm run test:long`. Each is one program of Node.js, and takes less than 20 minutes on two cores. */
+/** The parts of `npm run test:long`. Each is one program of Node.js, and is cut to take less than 20 minutes on two cores. */
 import { TABLES } from '../mutants/mutants.ts'
 
 export interface Part {
@@ -12,6 +12,9 @@ const LONG_EFFORT = { TEST_EFFORT: 'long' }
 
 const script = (file: string, ...args: readonly string[]): string[] => ['--import', 'tsx', file, ...args]
 
+const programs = (seed: number): string[] =>
+  script('test/search/main.ts', '--style', 'program', '--seed', `${seed}`, '--runs', '980')
+
 export const PARTS: Readonly<Record<string, Part>> = {
   rows: { has: 'the rows of tables in virtual time that .ci/run leaves out', args: [...VITEST, '--mode', 'slow-rows'] },
   'real-rows': { has: 'the same on real processes', args: [...VITEST, '--mode', 'real-rows'] },
@@ -23,15 +26,28 @@ export const PARTS: Readonly<Record<string, Part>> = {
     has: 'searches of the simulator and of models, over many seeds and orders',
     args: [...VITEST, '--project', 'searches'],
   },
-  effort: {
-    has: 'the tests that try few examples in .ci/run, with many',
-    args: [...VITEST, '--mode', 'effort'],
+  examples: {
+    has: 'the stories that try few examples in .ci/run, with many',
+    args: [...VITEST, '--mode', 'effort', 'test/stories/', 'test/real/'],
     env: LONG_EFFORT,
   },
-  programs: {
-    has: 'the model test, from seed 41 to 2,000',
-    args: script('test/search/main.ts', '--style', 'program', '--seed', '41', '--runs', '1960'),
+  growth: {
+    has: '420,000 keys that expire, beside deploys',
+    args: [...VITEST, 'test/stories/repair/growth', '--testNamePattern', '^logins in'],
+    env: LONG_EFFORT,
   },
+  models: {
+    has: 'the models of layouts and moves, with many seeds',
+    args: [...VITEST, '--mode', 'effort', 'test/unit/core/'],
+    env: LONG_EFFORT,
+  },
+  power: {
+    has: 'how many runs quorate/testing takes to find each known bug',
+    args: [...VITEST, '--mode', 'effort', 'test/unit/tools/'],
+    env: LONG_EFFORT,
+  },
+  'programs-1': { has: 'the model test, from seed 41 to 1,020', args: programs(41) },
+  'programs-2': { has: 'the model test, from seed 1,021 to 2,000', args: programs(1_021) },
   kills: { has: '100 kills of real processes', args: [...VITEST, '--project', 'kills'], env: LONG_EFFORT },
   campaigns: {
     has: 'each fault once against each target, and a cluster of 100 members',

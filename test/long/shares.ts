@@ -6,7 +6,7 @@
 export type Share = 'ci' | 'long'
 
 /** By file: patterns of the tests' full names. A pattern that matches no test fails the run. */
-export const LONG_ROWS: Readonly<Record<string, readonly RegExp[]>> = {
+const LONG_ROWS: Readonly<Record<string, readonly RegExp[]>> = {
   'search/programs/model': [/seed ([23]\d|40):/],
   'stories/backup/restore-absent': [/collected never/],
   'stories/fleet/deploys': [

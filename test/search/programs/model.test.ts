@@ -1,4 +1,4 @@
-/** The model test of the public API. The part `programs` of `npm run test:long` tries the seeds up to 2,000. */
+/** The model test of the public API. `npm run test:long` tries the seeds up to 2,000. */
 import { aroundAll, expect, test } from 'vitest'
 import { withWorlds, type RunWorld } from '../../../src/tools/virtual/world.ts'
 import { drawPlan } from '../draw.ts'
