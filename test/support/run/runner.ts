@@ -3,12 +3,12 @@ import { TestRunner, type RunnerTask, type RunnerTestSuite } from 'vitest'
 import { longRowsOf, patternOf, type Share } from '../../long/shares.ts'
 
 export default class SharingRunner extends TestRunner {
-  /** The pattern of `-t` overrides the share. */
-  readonly #given = this.config.testNamePattern
-
   onBeforeCollect([file = '']: readonly string[]): void {
-    const share = this.config.env['TEST_SHARE'] as Share | undefined
-    Object.assign(this.config, { testNamePattern: this.#given ?? (share && patternOf(file, share)) })
+    const config: TestRunner['config'] & { given?: { readonly pattern: RegExp | undefined } } = this.config
+    // The files of a thread share the configuration, and the pattern of `-t` overrides the share.
+    config.given ??= { pattern: config.testNamePattern }
+    const share = config.env['TEST_SHARE'] as Share | undefined
+    Object.assign(config, { testNamePattern: config.given.pattern ?? (share && patternOf(file, share)) })
   }
 
   /** A pattern that no longer matches would leave its tests in `.ci/run` unnoticed. */
