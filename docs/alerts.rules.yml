@@ -184,6 +184,16 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refused somebody who had led or held a lock before'
           runbook: docs/operate/runbook.md#fenced-writes
+      - alert: QuorateLostUpdates
+        # The series of a keyspace begins with its first loss.
+        expr: >-
+          increase(quorate_lost_updates_total[15m]) > 0
+          or (quorate_lost_updates_total > 0 unless quorate_lost_updates_total offset 15m)
+        labels:
+          severity: warning
+        annotations:
+          summary: Map {{ $labels.keyspace }} has lost updates to concurrent writes
+          runbook: docs/operate/runbook.md#lost-updates
       - alert: QuorateDamagedRecords
         # Until the process starts again without any: damage does not go away by itself.
         expr: quorate_damaged_records_total > 0

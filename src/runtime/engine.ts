@@ -46,7 +46,6 @@ export interface EngineConfig extends MemberLinksConfig {
   /** The writes that start over several turns (calls/write-backlog.ts). */
   readonly backlog: { readonly size: number; endTurn(): void; startAll(): void }
   readonly onNotice: (notice: Notice) => void
-  readonly onWarning?: (text: string) => void
   readonly onRecords?: (entry: RecordsLog) => void
   /** The storage failed or an invariant was violated, so the process must not continue. */
   readonly onFatal: (error: QuorateError) => void
@@ -294,6 +293,15 @@ export class Engine {
   hand(message: ToCoordinator | ToReplica, from: Address, now: Now, peer?: number): void {
     if (isToCoordinator(message)) this.#receive(message, from, now)
     else this.host?.receive(message, from, now, peer)
+  }
+
+  /** A frame with requests of this member has arrived. */
+  heard(member: number, now: Now): void {
+    try {
+      this.#config.coordinator.heard(member, now, this.#step)
+    } catch (error) {
+      this.#threw(error)
+    }
   }
 
   #receive(message: ToCoordinator, from: Address, now: Now): void {

@@ -126,13 +126,13 @@ export class InboundFrames {
     const from = this.#engine.links.accepted.get(link)
     const outbox = this.#engine.links.of(link)
     if (from === undefined || outbox === undefined || this.#engine.isStopped || this.#isDeaf) return
-    const { coordinator, membership, limits } = this.#config
+    const { membership, limits } = this.#config
     const reader = new ByteReader(bytes)
     readFrameHead(reader, membership.epoch)
     if (!members.duplicates.accepts(link)) return this.#overhear(link, reader)
     const now = this.#engine.frameNow
     let member = members.layouts.memberOf(link)
-    if (member >= 0) coordinator.peers.heard(member, now.monoMs)
+    if (member >= 0) this.#engine.heard(member, now)
     let isRefused = false
     const answer = (message: WireMessage): void => {
       outbox.add(message)
@@ -145,7 +145,7 @@ export class InboundFrames {
       if (request.kind === 'announce') {
         isRefused = !members.duplicates.acceptsRun(link, { replica: member, run: request.run }, now.monoMs)
         if (isRefused) return
-      } else if (request.kind === 'ping') members.pinged(link, outbox, now)
+      } else if (request.kind === 'ping') members.pinged(link, outbox, request, now)
       else if (request.kind === 'submit' && request.operation.kind === 'read')
         this.#engine.host?.traffic?.add(request.keyspace, request.key, false)
       if (!isMemberRequest(request)) return this.#engine.hand(request, from, now, member)

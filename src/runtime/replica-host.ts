@@ -309,6 +309,7 @@ export class ReplicaHost {
 
   tick(now: Now): void {
     this.#stalls.poll(this.#effects.flushes, now.monoMs)
+    if (this.#stalls.isStalled) this.#config.replica.offers.ordering.stalled(now.monoMs)
     this.#quietly((step) => this.#config.replica.tick(now, step))
   }
 

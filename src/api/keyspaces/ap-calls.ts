@@ -12,16 +12,15 @@ import type { Level } from '../../core/model/quorum/level.ts'
 import type { Exposure, GetCall, PutCall } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { OperationId } from '../../core/requests/operation-name.ts'
-import { Entry, Put, liveValueOf } from './entry.ts'
+import { Put, liveValueOf, readEntry, type Entry, type SiblingRules } from './entry.ts'
 import type { Session } from './session.ts'
 import { Finisher } from '../calls/tickets.ts'
 import { decodeValue } from '../values/value-codec.ts'
 
 /** Without the fields that come from the session. */
 type AskedGet = Omit<GetCall, 'kind' | 'tag' | 'atLeast' | 'exposedIn' | 'viaCoordinatingReplica'>
-interface Reader<V> {
+interface Reader<V> extends SiblingRules<V> {
   readonly session: Session | undefined
-  readonly resolve: ((siblings: V[]) => V) | undefined
 }
 type AskedPut = Omit<
   PutCall,
@@ -47,12 +46,12 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   readonly maxStaleMs: number | undefined
   readonly atLeast: CausalContext | undefined
   readonly exposedIn: Exposure | undefined
-  readonly #session: Session | undefined
-  readonly #resolve: ((siblings: V[]) => V) | undefined
+  readonly #reader: Reader<V>
   readonly #reading: Reading<V, Out>
 
-  constructor(asked: AskedGet, { session, resolve }: Reader<V>, reading: Reading<V, Out>) {
+  constructor(asked: AskedGet, reader: Reader<V>, reading: Reading<V, Out>) {
     super()
+    const { session } = reader
     this.keyspace = asked.keyspace
     this.key = asked.key
     this.timeoutMs = asked.timeoutMs
@@ -61,22 +60,17 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
     this.maxStaleMs = asked.maxStaleMs
     this.atLeast = session?.seen(asked.keyspace.name, asked.key)
     this.exposedIn = session?.exposedIn(asked.keyspace.name, asked.key)
-    this.#session = session
-    this.#resolve = resolve
+    this.#reader = reader
     this.#reading = reading
   }
 
   override finish(result: GetResult): Out {
-    this.#session?.read(this.keyspace.name, this.key, result, this.atLeast)
+    this.#reader.session?.read(this.keyspace.name, this.key, result, this.atLeast)
     return this.#reading(result, this)
   }
 
-  entryOf({ record, receipt }: GetResult): Entry<V> {
-    return new Entry<V>(record, {
-      place: { keyspace: this.keyspace.name, key: this.key },
-      resolve: this.#resolve,
-      receipt,
-    })
+  entryOf(result: GetResult): Entry<V> {
+    return readEntry(result, { keyspace: this.keyspace.name, key: this.key }, this.#reader)
   }
 }
 

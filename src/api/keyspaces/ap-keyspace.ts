@@ -37,7 +37,7 @@ import {
   type ScanOptions,
 } from '../calls/call-options.ts'
 import { parseContextToken } from './context-token.ts'
-import { Entry, type Put } from './entry.ts'
+import { Entry, readEntry, type Put, type SiblingRules } from './entry.ts'
 import { ApGet, ApPut, asEntry, asNewest, type Reading } from './ap-calls.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, distinctKeys, gathered, guarded, runAll, type Many } from '../calls/many.ts'
@@ -63,6 +63,8 @@ import { performance } from '../../runtime/system/timers.ts'
 export interface ApKeyspaceConfig<V> extends KeyspaceConfig {
   readonly resolve: ((siblings: V[]) => V) | undefined
   readonly session: Session | undefined
+  /** @internal */
+  readonly lostUpdates?: SiblingRules<V>['lostUpdates']
 }
 
 /**
@@ -335,13 +337,9 @@ export class ApKeyspace<V = unknown> {
   /** @internal The source of a watcher. */
   get source(): FollowSource<Entry<V>> {
     const { name: keyspace } = this
-    const { resolve } = this.#config
     return {
       config: this.#config,
-      entryOf: (key, found) => {
-        const { record, receipt } = found as GetResult
-        return new Entry<V>(record, { place: { keyspace, key }, resolve, receipt })
-      },
+      entryOf: (key, found) => readEntry(found as GetResult, { keyspace, key }, this.#config),
       isThere: (entry) => entry.found,
     }
   }
@@ -355,7 +353,7 @@ export class ApKeyspace<V = unknown> {
     let left = range.limit
     for await (const page of pagesOf(this.#config, { ...range, isLive: true }, options)) {
       for (const { key, record } of page) {
-        const entry = new Entry<V>(record, { place: { keyspace: this.name, key }, resolve: this.#config.resolve })
+        const entry = readEntry({ record }, { keyspace: this.name, key }, this.#config)
         if (!entry.found) continue
         yield { key, entry }
         if (--left === 0) return

@@ -10,6 +10,7 @@ import type { EarlierSteps, Receipt } from '../../core/requests/receipt.ts'
 import type { PutResult } from '../../core/ap/put.ts'
 import type { StoredRecord, Version } from '../../core/model/records/record.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
+import type { LostUpdates } from '../../runtime/telemetry/lost-updates.ts'
 import { contextToken, type KeyRef } from './context-token.ts'
 import { decodeValue } from '../values/value-codec.ts'
 import { compareRanks, highestOf, rankOf, withoutSpentCopies, type Rank } from '../../core/model/records/rank.ts'
@@ -39,6 +40,24 @@ export interface VersionInfo<V> extends VersionOrigin {
   readonly value: V | undefined
 }
 
+/** @internal What a handle does with the siblings of a key. */
+export interface SiblingRules<V> {
+  readonly resolve: ((siblings: V[]) => V) | undefined
+  /** Set for a map, which takes the sibling with the highest rank unless it has `resolve`. */
+  readonly lostUpdates?: Pick<LostUpdates, 'chose'> | undefined
+}
+
+/** @internal The entry that a handle has read. */
+export function readEntry<V>(
+  { record, receipt }: { readonly record: StoredRecord | undefined; readonly receipt?: Receipt | undefined },
+  place: KeyRef,
+  { resolve, lostUpdates }: SiblingRules<V>,
+): Entry<V> {
+  if (resolve === undefined && record?.kind === 'dotted' && record.siblings.length > 1)
+    lostUpdates?.chose(place.keyspace, record.siblings)
+  return new Entry(record, { place, resolve, receipt })
+}
+
 /** The result of reading a key of an AP keyspace. */
 export class Entry<V> {
   static {
@@ -64,7 +83,7 @@ export class Entry<V> {
 
   constructor(
     record: StoredRecord | undefined,
-    extra: { place: KeyRef; resolve: ((siblings: V[]) => V) | undefined; receipt?: Receipt },
+    extra: { place: KeyRef; resolve: ((siblings: V[]) => V) | undefined; receipt?: Receipt | undefined },
   ) {
     this.#record = record
     this.#sole = soleValueOf(record)

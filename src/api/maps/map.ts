@@ -384,7 +384,8 @@ export class ReplicatedMap<V = unknown> {
    *
    * In an AP map, an update can miss another write during a partition or a failure, or at a level that is not strict. The two
    * values then become siblings. At level `one`, both sides of a partition accept updates. With `conflicts: 'lww'`, one of two
-   * overlapping updates can be lost. For exact counts across partitions, use `mode: 'cp'`.
+   * overlapping updates can be lost. `health().lostUpdates` counts the losses among siblings. If every update must count, use
+   * `mode: 'cp'`, a counter or a set.
    */
   update<_L extends Level>(key: string, change: MapChange<V>, options?: MapSetOptions & ReadStepOptions): Promise<V>
   update(key: string, change: MapChange<V>, options?: MapSetOptions & ReadStepOptions): Promise<V> {

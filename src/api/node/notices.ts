@@ -38,7 +38,7 @@ export class Notices {
 
   /** @param name the present name of the store, for log lines */
   constructor(id: string, logger: Logger | undefined, name: () => string, heartbeatMs: number) {
-    this.telemetry = new Telemetry(id)
+    this.telemetry = new Telemetry(id, (text) => inBackground(() => this.warn(text)))
     this.#name = name
     this.#logger = logger
     this.#lines = new NoticeLines({

@@ -54,6 +54,11 @@ export interface Health {
   readonly repairs: Readonly<Record<string, number>>
   /** Reads that found siblings, by keyspace. */
   readonly siblings: Readonly<Record<string, number>>
+  /**
+   * Results of `update` that a map without `resolve` has passed over for a concurrent version, by keyspace. Each process that reads
+   * the key counts the loss once, and a chain of lost updates counts as one.
+   */
+  readonly lostUpdates?: Readonly<Record<string, number>>
   /** Anti-entropy sessions that found differences or failed, by outcome. */
   readonly exchanges: Readonly<Record<string, number>>
   /** Records received through anti-entropy. */

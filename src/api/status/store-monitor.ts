@@ -166,6 +166,7 @@ export class StoreMonitor {
     const { peers } = this.#parts.coordinator
     const unreached = layout.members.flatMap(({ id }, index) => (peers.usable(index, monoMs) ? [] : [id]))
     const reached = setOf(layout.now.holders.filter((holder) => peers.usable(holder, monoMs)))
+    const clockWarning = peers.clockOffsets.warning(peers.names)
     const missing = missingCopies(layout, known, reached)
     const counted = keyspaces.map(({ definition, margins }) => ({
       definition: inEffect(definition, layout),
@@ -182,6 +183,7 @@ export class StoreMonitor {
         ...this.#placementWarnings([...definitions.values()]),
         ...memberWarnings(layout, unreached, known),
         ...lacking.map(({ message }) => message),
+        ...(clockWarning === undefined ? [] : [clockWarning]),
       ],
       keyspaces: counted,
       groups: this.#groups(monoMs),
@@ -284,6 +286,7 @@ export class StoreMonitor {
 function countersOf({
   tallies,
   times,
+  lostUpdates,
   fenced,
   clockStepMs,
 }: CallGate['telemetry']): Omit<Health, 'ready' | 'obstacles' | 'warnings' | 'keyspaces' | 'groups'> {
@@ -292,6 +295,7 @@ function countersOf({
     failed: Object.fromEntries(tallies.failed),
     repairs: Object.fromEntries(tallies.repairs),
     siblings: Object.fromEntries(tallies.siblings),
+    lostUpdates: Object.fromEntries(lostUpdates.counts),
     exchanges: Object.fromEntries(tallies.exchanges),
     exchanged: tallies.exchanged,
     handedOver: tallies.handedOver,

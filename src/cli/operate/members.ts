@@ -96,13 +96,24 @@ async function set(text: string, input: Input, output: Output): Promise<void> {
   const timeout = timeoutOf(input)
   await withClient(input, async (client) => {
     const before = client.members().map(({ id }) => id)
+    const unreached = await unreachedBy(client)
     const setting = client.setMembers(ids, timeout)
     await withReasons(output, () => client.memberChanges.why, setting)
     const { members } = listingOf(client)
     const removed = before.filter((id) => !members.some((member) => member.id === id))
     const rest = removed.length === 0 ? '' : `; removed ${removed.join(', ')}`
     output.print({ set: ids, removed, members }, `ok: the members are ${ids.join(', ')}${rest}`)
+    for (const id of removed) if (unreached.includes(id)) output.remark(mayStillRun(id))
   })
+}
+
+async function unreachedBy(client: Client): Promise<readonly string[]> {
+  await measured(client)
+  return client.members().flatMap(({ id, state }) => (state === 'reachable' || state === 'late' ? [] : [id]))
+}
+
+function mayStillRun(id: string): string {
+  return `${id} could not be reached. If its process still runs, stop it: until it learns of its removal, it can serve old values`
 }
 
 async function add(id: string, input: Input, output: Output): Promise<void> {
@@ -120,7 +131,9 @@ async function remove(id: string, input: Input, output: Output): Promise<void> {
   const stray = ['process', 'url', 'zone'].find((name) => input.text(name) !== undefined)
   if (stray !== undefined) throw usage(membersCommand, `--${stray} is not for --remove`)
   await withClient(input, async (client) => {
+    const unreached = await unreachedBy(client)
     await withReasons(output, () => client.memberChanges.why, client.removeMember(id))
+    if (unreached.includes(id)) output.remark(mayStillRun(id))
     output.print({ removed: id }, `replica ${id} is no longer a member. If its process runs, it stops`)
   })
 }

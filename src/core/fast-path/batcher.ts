@@ -132,11 +132,10 @@ export class Batcher {
     if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES
     if (call.kind !== 'put' || call.operation !== undefined) return false
     const { context, orderer } = call
-    if (
-      orderer !== undefined &&
-      (call.ordererZone !== undefined || orderer !== ordererOf(call.keyspace.listOf(call.key)))
-    )
-      return false
+    if (orderer !== undefined) {
+      const isUsual = call.ordererZone === undefined && orderer === ordererOf(call.keyspace.listOf(call.key))
+      if (!isUsual || this.#host.peers.silentUntilMs(orderer) > now.monoMs) return false
+    }
     // Earlier releases know no runs of dots, and a timestamp far ahead may take several attempts.
     return (
       context === undefined ||

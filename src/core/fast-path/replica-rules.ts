@@ -82,6 +82,8 @@ export class FastPathRules {
     const { keyspaces, dotAssigner } = this.#parts
     const definition = keyspaces.definitionOf(keyspace)
     if (definition === undefined || definition.type !== undefined) return -1
+    // `assignsIn` follows, and has to know of a stall that has just ended.
+    this.#parts.replica.offers.ordering.wake(now.monoMs)
     return this.takesSiblings(keyspace, { asOf: undefined }, now) ? dotAssigner.floorIn(keyspace, definition) : -1
   }
 

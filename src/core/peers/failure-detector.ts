@@ -43,6 +43,14 @@ export function restMsFor(
   return turnMs * Math.max(0, Math.min(turnsFor(members) - 1, Math.floor(roomMs / turnMs)))
 }
 
+/**
+ * Other processes can give a process up if it stalls for this long. Its last answer can be half a heartbeat old when the stall begins,
+ * and another quarter allows for the round trip.
+ */
+export function stallMsMinOf({ heartbeatMs }: { readonly heartbeatMs: number }): number {
+  return 1.25 * heartbeatMs
+}
+
 export class FailureDetector {
   readonly heartbeatMs: number
   readonly #linked: boolean[] = []
@@ -156,9 +164,14 @@ export class FailureDetector {
 
   /** Whether requests can be sent to the replica: its state is `reachable` or `late`. */
   usable(replica: number, nowMs: number): boolean {
-    if (!(this.#linked[replica] as boolean)) return false
-    const isFresh = nowMs - (this.#reachedAt[replica] as number) < this.silenceMsMax
-    return isFresh || nowMs - (this.#answeredAt[replica] as number) < this.heartbeatMs
+    return nowMs < this.usableUntilMs(replica)
+  }
+
+  /** When the replica is given up unless it answers. */
+  usableUntilMs(replica: number): number {
+    if (!(this.#linked[replica] as boolean)) return -Infinity
+    const freshUntilMs = (this.#reachedAt[replica] as number) + this.silenceMsMax
+    return Math.max(freshUntilMs, (this.#answeredAt[replica] as number) + this.heartbeatMs)
   }
 
   /** Whether an unreachable replica is likely to answer soon. */

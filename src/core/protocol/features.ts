@@ -9,7 +9,7 @@
 export const PREVIOUS_RELEASE = '0.5.0'
 
 /** The protocol revision of each release that this one shares a cluster with. */
-const REVISIONS = { '0.5.0': 1, '0.6.0': 2 } as const
+const REVISIONS = { '0.5.0': 1, '0.6.0': 2, '0.7.0': 3 } as const
 
 /** The protocol revision that this release announces. */
 export const REVISION: number = Math.max(...Object.values(REVISIONS))
@@ -19,6 +19,8 @@ const CAPABILITIES = {
   'orderer-handover': '0.6.0',
   'passed-names': '0.6.0',
   samples: '0.6.0',
+  abstentions: '0.7.0',
+  'clock-readings': '0.7.0',
 } as const
 
 export type Capability = keyof typeof CAPABILITIES

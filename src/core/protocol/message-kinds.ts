@@ -84,6 +84,7 @@ type HostKind =
   | 'report'
   | 'sample'
   | 'refusing'
+  | 'clock'
   | 'addresses'
   | 'granted'
   | 'replacements'
@@ -218,6 +219,7 @@ export const KINDS: Table = {
   report: host('calls'),
   sample: host('calls'),
   refusing: host('control'),
+  clock: host('control'),
   addresses: host('control'),
   granted: host('control'),
   replacements: host('control'),

@@ -59,6 +59,8 @@ export const REFUSALS = [
   'forbidden',
   /** A kind of `catching-up`: no peer has confirmed the replica's data. It serves the request after a `waive`. */
   'unconfirmed',
+  /** The update has read the latest version, but the replica has just stalled. The next replica may order it. */
+  'abstains',
 ] as const
 
 export type RefusalCode = (typeof REFUSALS)[number]

@@ -108,7 +108,7 @@ export class ApRequests {
     if (definition.conflicts !== 'siblings' || isChange !== (definition.type !== undefined)) {
       return refuse(request, wrongKind(definition), from, step)
     }
-    const { index, dots, history, ordering } = this.#parts
+    const { index, dots, history, ordering, placements } = this.#parts
     const { keyspace, key, replaces } = request
     const isLocalBatch = from === index && isBatchId(request.id) && request.isOnlyCopy !== true
     const isWaived = this.#parts.gate.isWaived(request, from)
@@ -119,6 +119,7 @@ export class ApRequests {
       drops: definition.drops,
       mayLackDots: !isWaived && dots.away.get(keyspace)?.has(partitionOf(key)) === true,
       isOrderedElsewhere: this.#isOrderedElsewhere(request, definition, now),
+      abstains: replaces === 'ordered' && ordering.abstains(placements.of(definition).listOf(key), now.monoMs),
       collectedUpTo: history.newestIn(keyspace),
       isLocalBatch,
     }

@@ -74,6 +74,8 @@ export interface PutCall extends KeyCall {
   readonly orderer?: number | undefined
   /** The zone of the orderer, if each zone orders its own updates (ap/coordinating-replica.ts). */
   readonly ordererZone?: string | undefined
+  /** With `current`: true if readers take one sibling, so that the update is lost if a concurrent one outranks it. */
+  readonly mustRankHighest?: boolean | undefined
   /** Its rank among siblings. By default it ranks by its timestamp. */
   readonly placement?: RequiredRank | undefined
   /** When the value expires, in Unix milliseconds, in place of `ttlMs`. */

@@ -99,8 +99,8 @@ export abstract class Operation {
   readonly tookMs: number[]
   /** By position: when the request was sent that the replica has yet to answer. */
   readonly sentAtMs: (number | undefined)[] = []
-  /** True once a request was repeated, so that an answer may be that of either copy. */
-  hasRepeated = false
+  /** By position, if a request was repeated: when its first copy was sent. An answer may be that of any copy. */
+  firstSentAtMs: (number | undefined)[] | undefined = undefined
   list: PreferenceList
   /** Why positions refused. Created with the first refusal. */
   refusals: Map<number, Refusal> | undefined = undefined

@@ -227,6 +227,11 @@ function repairs(page: Page, health: Health): void {
   page.counter('quorate_read_repairs_total', 'Reads that repaired stale replicas.', by('keyspace', health.repairs))
   page.counter('quorate_sibling_reads_total', 'Reads that found siblings.', by('keyspace', health.siblings))
   page.counter(
+    'quorate_lost_updates_total',
+    'Results of updates that a map without resolve has passed over for a concurrent version.',
+    by('keyspace', health.lostUpdates ?? {}),
+  )
+  page.counter(
     'quorate_exchanges_total',
     'Anti-entropy sessions that found differences or failed.',
     by('outcome', health.exchanges),

@@ -47,6 +47,7 @@ export function visibleHealth(health: Health, sender: Sender): Health {
     calls: health.calls.map((one) => ({ ...one, keyspace: keyspace(one.keyspace) })),
     repairs: byKeyspace(health.repairs),
     siblings: byKeyspace(health.siblings),
+    lostUpdates: byKeyspace(health.lostUpdates ?? {}),
     sizes: (health.sizes ?? []).map((one) => ({ ...one, keyspace: keyspace(one.keyspace) })),
     events: [],
   }

@@ -13,6 +13,7 @@ import {
   type CallMessage,
   type NoticeMessage,
 } from './channels.ts'
+import { LostUpdates } from './lost-updates.ts'
 import { Tallies } from './tallies.ts'
 import { performance } from '../system/timers.ts'
 
@@ -36,13 +37,15 @@ const OPERATION: Readonly<Record<EndedCall['kind'], string>> = {
 export class Telemetry {
   readonly times: CallLatencies = new CallLatencies()
   readonly tallies: Tallies = new Tallies()
+  readonly lostUpdates: LostUpdates
   /** Tokens that gates in this process refused, whichever store they came from. */
   fenced = 0
   readonly #store: string
   readonly #onFenced = (): void => void this.fenced++
 
   /** @param store its id. */
-  constructor(store: string) {
+  constructor(store: string, warn: (text: string) => void) {
+    this.lostUpdates = new LostUpdates(warn)
     this.#store = store
     subscribe(FENCED_CHANNEL, this.#onFenced)
   }

@@ -269,6 +269,10 @@ const STORIES: Readonly<Record<string, Story>> = {
     series: { ...CALM, 'quorate_fenced_total{instance="a"}': '_x20 2x400' },
     fires: [[4], [7, 'QuorateFenced'], [15]],
   },
+  'a map loses updates twice: each time fires for a quarter of an hour': {
+    series: { ...CALM, 'quorate_lost_updates_total{instance="a",keyspace="carts"}': '_x20 1x100 3x200' },
+    fires: [[4], [7, 'QuorateLostUpdates'], [25], [32, 'QuorateLostUpdates'], [50]],
+  },
 }
 
 test.for(Object.entries(STORIES))('alerts: %s', needs('promtool'), ([, { series, fires }]) => {

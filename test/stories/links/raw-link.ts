@@ -76,7 +76,7 @@ export class RawLink {
     })
     if (this.#dialer.link?.send(writer.take()) !== true) throw new Error('the link is down')
     await answered
-    return this.answers.slice(from).filter((answer) => answer.kind !== 'pong')
+    return this.answers.slice(from).filter(({ kind }) => kind !== 'pong' && kind !== 'clock')
   }
 
   /** The node's clock, which writes repeat. */

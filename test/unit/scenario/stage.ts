@@ -177,7 +177,8 @@ export class Stage {
     this.membership = membershipOf(replicas.map((id, i) => ({ id, zone: zones[i] ?? '' })))
     this.#names = coordinators
     this.#notices = options.notices
-    const isAwake = (index: number): boolean => this.replica(this.membership.members[index]?.id as string).awake
+    const isAwake = (index: number): boolean =>
+      this.replicas.get(this.membership.members[index]?.id as string)?.awake ?? true
     const around = {
       membership: this.membership,
       words: this.words,

@@ -84,6 +84,16 @@ export function compareRanks(a: Rank, b: Rank): number {
   return a.at - b.at || a.actor - b.actor || a.step - b.step
 }
 
+/** Whether a version with this rank is the result of an update. Chains that build on no write have the actor 0. */
+export function isOfUpdate({ actor, step }: Rank): boolean {
+  return step > (actor === 0 ? LOWEST_RANK.step : 0)
+}
+
+/** Whether both build on the same write, or both on the absence of the key. */
+export function isSameChain(a: Rank, b: Rank): boolean {
+  return a.actor === b.actor && (a.at === b.at || a.actor === 0)
+}
+
 /** The version with the highest rank; of equal ones the last. */
 export function highestOf<V extends Version>(versions: readonly V[]): V | undefined {
   if (versions.length <= 1) return versions[0]

@@ -1,18 +1,22 @@
 /** What a write does with the dot that it was assigned. The keyspace is sloppy, so an operation makes it and no batch. */
 import { expect, test } from 'vitest'
+import type { PutCall } from '../../../../src/core/requests/coordinator-calls.ts'
 import { HostedCoordinator, membersNamed, sentBy, WALL_MS, type Sent } from '../host.ts'
 
 const ACTOR = 77
 
 /** A write with n = 3 and w = 2, whose coordinating replica has answered with these fields. */
-function assigned(fields: object): { host: HostedCoordinator; assign: Sent; writes: readonly Sent[] } {
+function assigned(
+  fields: object,
+  call: Partial<PutCall> = {},
+): { host: HostedCoordinator; assign: Sent; writes: readonly Sent[] } {
   const membership = membersNamed('abc')
   const host = new HostedCoordinator({ membership, wallMs: WALL_MS })
   for (const replica of membership.members.keys()) host.meet(replica, { incarnation: 100 + replica })
   const keyspace = host.keyspaceOf('carts', { mode: 'ap', sloppy: true })
-  const [assign] = sentBy(host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1) })) as [
-    Sent,
-  ]
+  const [assign] = sentBy(
+    host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1), ...call }),
+  ) as [Sent]
   const writes = sentBy(host.respond(assign, { kind: 'assigned', round: 0, actor: ACTOR, ...fields }))
   return { host, assign, writes }
 }
@@ -22,8 +26,17 @@ test('a dot above removed ones: tells the other replicas that those are over', (
   expect(writes[0]?.message).toMatchObject({ record: { context: { vector: [ACTOR, 41], cloud: [] } } })
 })
 
-test('a dot that was sent before its flush: is acknowledged only after that flush, though a quorum of others has it', () => {
+test('a dot that was sent before its flush: a set is acknowledged once a quorum of others has it', () => {
   const { host, assign, writes } = assigned({ counter: 1, floor: 0, isUnflushed: true })
+  for (const write of writes) if (write.to !== assign.to) host.respond(write, { kind: 'written', round: 0 })
+  expect(host.results).toMatchObject([{ receipt: { reached: 2 } }])
+})
+
+test.for<[string, Partial<PutCall>]>([
+  ['an update', { replaces: 'current' }],
+  ['a write at one', { level: 'one' }],
+])('a dot that was sent before its flush: %s is acknowledged only after that flush', ([, call]) => {
+  const { host, assign, writes } = assigned({ counter: 1, floor: 0, isUnflushed: true }, call)
   const others = writes.filter(({ to }) => to !== assign.to)
   expect(others).toHaveLength(2)
   for (const write of others) host.respond(write, { kind: 'written', round: 0 })

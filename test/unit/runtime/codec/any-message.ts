@@ -1,6 +1,7 @@
 /**
  * Messages to draw examples with: everything that machines may send, contexts and records in canonical form.
  */
+import type { ClockReading } from '../../../../src/core/peers/clock-offsets.ts'
 import type { Sampled, TrafficSample } from '../../../../src/core/protocol/sample-message.ts'
 import { STAGES } from '../../../../src/runtime/upgrade/member-transitions.ts'
 import type { OlderAnswer } from '../../../../src/runtime/upgrade/older-links.ts'
@@ -333,6 +334,7 @@ type AnyAnswer =
   | Announced
   | Granted
   | Refusing
+  | ClockReading
   | KnownAddresses
   | KnownReplacements
   | KnownLayout
@@ -696,6 +698,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     detail: fc.string({ unit: 'binary', maxLength: 40 }),
   }),
   fc.record({ kind: kind('pong'), sentAt: fc.double({ min: 0, max: 1e12, noNaN: true }), clock: whole, ...boot }),
+  fc.record({ kind: kind('clock'), sentAt: fc.nat(), wallMs: fc.integer() }),
   fc.record({ kind: kind('refusing'), duties: fc.nat({ max: 255 }) }),
   fc.record({
     kind: kind('granted'),

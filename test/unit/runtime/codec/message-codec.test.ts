@@ -23,7 +23,7 @@ import { SEARCH } from '../../../support/effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 92
+const KINDS = 93
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
@@ -45,6 +45,7 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'refused',
   'pong',
   'refusing',
+  'clock',
   'granted',
   'addresses',
   'replacements',

@@ -80,8 +80,8 @@ describe('handshake', () => {
       listener: { local: node, clients: () => undefined },
     })
     const { atDialer, atListener } = converse({ dialer, listener })
-    expect(atListener).toMatchObject({ kind: 'done', remote: client, revision: 2 })
-    expect(atDialer).toMatchObject({ kind: 'done', remote: node, revision: 2 })
+    expect(atListener).toMatchObject({ kind: 'done', remote: client, revision: 3 })
+    expect(atDialer).toMatchObject({ kind: 'done', remote: node, revision: 3 })
   })
 
   test.for([
