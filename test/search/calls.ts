@@ -128,6 +128,7 @@ export class Calls {
       endedAtMs: Infinity,
       outcome: 'unknown',
       isUnsure: isAmong(READS, kind) && this.#isApart(caller),
+      isBehindRemoval: this.#site.isBehindRemoval(caller),
     }))
     this.operations.push(...operations)
     const judge = kind === 'watch' && call.wasStored !== true ? undefined : this.served.begin(caller, operations)

@@ -1,10 +1,12 @@
 /**
- * The law Seen for updates: those at the default quorums add up. All processes update one key. Each update stores its number, and notes
+ * The law Seen for updates: those at the default quorums add up. All processes update the same keys. Each update stores its number, and notes
  * the number that its function got, so the last value leads back through every update that counts.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { append } from '../../src/core/base/append.ts'
+import type { Store } from '../../src/index.ts'
 import type { Caller } from './site.ts'
-import type { Teller } from './teller.ts'
+import type { Teller, Told } from './teller.ts'
 
 export interface CartUpdate {
   readonly isStrict: boolean
@@ -28,6 +30,7 @@ const WEAK_MS = 200
 const BUSY_MS = 25
 const START_MS = 700
 const BUSY_UPDATES_MAX = 900
+const CARTS = 16
 
 export function lostAmong(updates: readonly CartUpdate[], last: number | undefined): readonly LostUpdate[] {
   const lineOf = (from: number | undefined): Set<number> => {
@@ -44,31 +47,86 @@ export function lostAmong(updates: readonly CartUpdate[], last: number | undefin
   })
 }
 
-/** With `hasWeak`, an update that fails at the default quorums without an effect is followed by one at `one`. */
+/** The updates of some carts, and the times at which a store has reported a loss among them. */
+class Carts {
+  readonly #teller: Teller
+  readonly #updates = new Map<string, CartUpdate[]>()
+  readonly #counts = new WeakMap<Store, number>()
+  #reportedAtMs = -Infinity
+
+  constructor(teller: Teller) {
+    this.#teller = teller
+  }
+
+  async add(key: string, caller: Caller, isStrict = true): Promise<Told<unknown>> {
+    const teller = this.#teller
+    const update: CartUpdate = { isStrict, beganAtMs: teller.nowMs, endedAtMs: Infinity, parent: undefined }
+    append(this.#updates, key, update)
+    const number = (this.#updates.get(key) as CartUpdate[]).length - 1
+    const change = (parent: number | undefined): number => {
+      update.parent = parent
+      this.#noteReports(caller.store)
+      return number
+    }
+    const how = isStrict ? {} : { level: 'one' }
+    const told = await teller.call('', (store) => store.map<number>('carts').update(key, change, how), caller)
+    if (told.isOk) update.endedAtMs = teller.nowMs
+    return told
+  }
+
+  async judge(): Promise<void> {
+    for (const [key, updates] of this.#updates) {
+      const read = (store: Store): Promise<number | undefined> =>
+        store
+          .map<number>('carts')
+          .get(key)
+          .finally(() => this.#noteReports(store))
+      const last = await this.#teller.call(`carts.get(${key})`, read)
+      for (const lost of last.isOk ? lostAmong(updates, last.value) : []) this.#judge(key, updates, lost)
+    }
+  }
+
+  /** It is called directly after each read, since a process takes its counts with it when it ends. */
+  #noteReports(store: Store): void {
+    const count = store.health().lostUpdates?.['carts'] ?? 0
+    if (count > (this.#counts.get(store) ?? 0)) this.#reportedAtMs = this.#teller.nowMs
+    this.#counts.set(store, count)
+  }
+
+  #judge(key: string, updates: readonly CartUpdate[], { number, hasRival }: LostUpdate): void {
+    const teller = this.#teller
+    const { site } = teller.stage
+    const { beganAtMs: fromMs, endedAtMs: toMs } = updates[number] as CartUpdate
+    const what = `the update of ${key} at ${(fromMs / 1_000).toFixed(3)} s was acknowledged, and does not count`
+    const erased = `${what}: only weak or later updates have taken its place`
+    if (!hasRival) teller.report('seen/erased', erased, site.hasWrongClocks && 'clock')
+    else if (!site.mayHaveTwoOrderers({ fromMs, toMs })) teller.report('seen/lost', what)
+    else teller.report('seen/unreported', `${what}. No store says so`, this.#reportedAtMs >= fromMs && 'concurrent')
+  }
+}
+
+/** One busy cart. With `hasWeak`, an update that fails at the default quorums without an effect is followed by one at `one`. */
 export async function tellCart(teller: Teller, { hasWeak }: { readonly hasWeak: boolean }): Promise<void> {
   const { site, callers } = teller.stage
-  const updates: CartUpdate[] = []
+  const carts = new Carts(teller)
   const dueAtMs = new Map<string, number>()
-  const add = async (caller: Caller, isStrict: boolean): Promise<void> => {
-    const update: CartUpdate = { isStrict, beganAtMs: teller.nowMs, endedAtMs: Infinity, parent: undefined }
-    const number = updates.push(update) - 1
-    const change = (parent: number | undefined): number => ((update.parent = parent), number)
-    const how = isStrict ? {} : { level: 'one' }
-    const told = await teller.call('', (store) => store.map<number>('carts').update('alice', change, how), caller)
-    if (told.isOk) update.endedAtMs = teller.nowMs
-    else if (hasWeak && isStrict && told.error?.outcome === 'none') {
-      await add(caller, false)
-      dueAtMs.set(caller.name, teller.nowMs + WEAK_MS)
-    }
+  let count = 0
+  const add = async (caller: Caller): Promise<void> => {
+    count++
+    const told = await carts.add('alice', caller)
+    if (!hasWeak || told.isOk || told.error?.outcome !== 'none') return
+    count++
+    await carts.add('alice', caller, false)
+    dueAtMs.set(caller.name, teller.nowMs + WEAK_MS)
   }
   const open = new Map<string, Promise<unknown>>()
   for (; teller.leftMs > 0; await sleep(BUSY_MS / 2)) {
     const isStarting = site.pods.live.some((pod) => pod.isRunning && teller.nowMs - pod.readySinceMs < START_MS)
-    const isBusy = isStarting && updates.length < BUSY_UPDATES_MAX && site.controller.count > 1
+    const isBusy = isStarting && count < BUSY_UPDATES_MAX && site.controller.count > 1
     for (const caller of callers().filter(({ name }) => !open.has(name))) {
       if (!isBusy && teller.nowMs < (dueAtMs.get(caller.name) ?? 0)) continue
       dueAtMs.set(caller.name, teller.nowMs + 2 * CALM_MS * Math.random())
-      const added = add(caller, true).then(() => sleep(BUSY_MS * Math.random()))
+      const added = add(caller).then(() => sleep(BUSY_MS * Math.random()))
       open.set(
         caller.name,
         added.finally(() => open.delete(caller.name)),
@@ -76,19 +134,26 @@ export async function tellCart(teller: Teller, { hasWeak }: { readonly hasWeak: 
     }
   }
   await Promise.all(open.values())
-  const last = await teller.call('carts.get(alice)', (store) => store.map<number>('carts').get('alice'))
-  for (const lost of last.isOk ? lostAmong(updates, last.value) : []) judge(teller, updates, lost)
+  await carts.judge()
 }
 
-function judge(teller: Teller, updates: readonly CartUpdate[], { number, hasRival }: LostUpdate): void {
-  const { site } = teller.stage
-  const { beganAtMs: fromMs, endedAtMs: toMs } = updates[number] as CartUpdate
-  const what = `the update of a cart at ${(fromMs / 1_000).toFixed(3)} s was acknowledged, and does not count`
-  if (hasRival) teller.report('seen/lost', what, site.isDisturbed({ fromMs, toMs }) && 'concurrent')
-  else
-    teller.report(
-      'seen/erased',
-      `${what}: only weak or later updates have taken its place`,
-      site.hasWrongClocks && 'clock',
-    )
+/**
+ * On one busy key, all callers wait behind the first update that meets a stall. Here each update begins whatever has become of the
+ * earlier ones. Many are in flight when an event begins, and more follow for as long as a stall can last.
+ */
+export async function tellManyCarts(teller: Teller): Promise<void> {
+  const carts = new Carts(teller)
+  const added: Promise<unknown>[] = []
+  const pick = (length: number): number => Math.floor(Math.random() * length)
+  for (let dueAtMs = 0; teller.leftMs > 0 && added.length < BUSY_UPDATES_MAX;) {
+    await sleep(teller.isNearEvent({ aheadMs: 2 * BUSY_MS, behindMs: 0 }) ? 1 : BUSY_MS)
+    const isImminent = teller.isNearEvent({ aheadMs: 12, behindMs: 0 })
+    if (!isImminent && teller.nowMs < dueAtMs) continue
+    dueAtMs = teller.nowMs + (teller.isNearEvent({ aheadMs: 0, behindMs: 5_500 }) ? 2 * BUSY_MS : CALM_MS)
+    const callers = teller.stage.callers()
+    const caller = callers[pick(callers.length)]
+    if (caller !== undefined) added.push(carts.add(`cart-${pick(CARTS)}`, caller))
+  }
+  await Promise.all(added)
+  await carts.judge()
 }

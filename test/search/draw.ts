@@ -133,13 +133,15 @@ function streamOf(dice: Dice, maps: Overlapping['maps'], events: readonly Timed[
   return [...hot, ...refills]
 }
 
-/** A run has at most one cart. An orderly run always has one, since nothing there excuses a lost update. */
+/** A run has at most one story of carts. It always has one if nothing in it excuses a lost update. Two stories need a fault at the right moment, and so come more often. */
 function storiesOf(dice: Dice, events: readonly Timed[]): Step[] {
   const isOrderly = events.every(({ kind }) => isAmong(ORDERLY, kind))
-  const cart = isOrderly ? 'cart' : dice.one('cart', 'weak cart', 'weak cart')
-  const kinds = STORIES.filter((kind) =>
-    kind.endsWith('cart') ? kind === cart && (isOrderly || dice.oneIn(2)) : dice.oneIn(2),
-  )
+  const onlyStalls = events.every(({ kind }) => kind === 'pause')
+  const cart = isOrderly ? 'cart' : onlyStalls ? 'many carts' : dice.one('cart', 'weak cart', 'weak cart', 'many carts')
+  const kinds = STORIES.filter((kind) => {
+    if (kind.includes('cart')) return kind === cart && (isOrderly || onlyStalls || dice.oneIn(2))
+    return kind === 'transfers' || kind === 'alter after deletes' ? !dice.oneIn(4) : dice.oneIn(2)
+  })
   return kinds.map((kind) => ({ kind, first: dice.below(9), forMs: endOf(events) + 3_000, atMs: 0 }))
 }
 
@@ -297,8 +299,19 @@ function waveOf(dice: Dice, { pods }: Setting, atMs: number): Timed[] {
   }))
 }
 
-/** One run of five has only what a platform does every day. */
+/** Processes stall one after the other, as in long garbage collections. */
+function stallsOf(dice: Dice, { pods }: Setting): Timed[] {
+  let atMs = 0
+  return times(dice.one(1, 2, 3), () => {
+    const stall = { kind: 'pause', at: dice.below(pods), forMs: 2_000 + dice.below(3_000) } as const
+    atMs += dice.one(200, 1_000, 3_000) + stall.forMs
+    return { ...stall, atMs: atMs - stall.forMs }
+  })
+}
+
+/** One run of ten has only stalls, and one of five has only what a platform does every day. */
 function eventsOf(dice: Dice, setting: Setting): Timed[] {
+  if (dice.oneIn(10)) return stallsOf(dice, setting)
   const isOrderly = dice.oneIn(5)
   const short = EVENTS.filter((kind) => kind !== 'absence')
   const kinds = times(dice.one(2, 3, 4), () =>

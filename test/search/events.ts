@@ -112,6 +112,7 @@ function scale(site: Site, event: Event): Promise<void> {
   if (hasIds && asked !== undefined) {
     const slots = [...Array.from({ length: controller.count }).keys()].filter((slot) => !controller.retired.has(slot))
     const ids = slots.filter((slot) => slot >= before || (slot + at) % before >= drops).map(idOf)
+    for (const id of slots.map(idOf)) site.removedIds[ids.includes(id) ? 'delete' : 'add'](id)
     const note = (result: string): void => pods.note(asked, `setMembers(${ids.join(', ')}) -> ${result}`)
     asked.machine
       .run(() => asked.node?.setMembers(ids))

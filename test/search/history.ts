@@ -11,7 +11,8 @@ export const EXCEPTIONS = {
     'The run destroyed all disks or rolled half of them back, or an operator gave members up. A new history begins at the next rest.',
   blind:
     'A process without data, to which DNS shows no process with data, starts a cluster with a history of its own. No write may be erased.',
-  concurrent: 'A crash or a partition lets two strict updates read the same value.',
+  concurrent:
+    'A crash, a broken link or a stalled disk lets two strict updates read the same value, and the store has reported the loss.',
   missed:
     'An update ranks below a delete that it has missed, which takes a level that is not strict in one of the two.',
   harmed:
@@ -27,6 +28,8 @@ export const EXCEPTIONS = {
   owed: 'Strict reads wait for a replaced member that alone was a write quorum.',
   named:
     'A fleet can replace the replicas behind a cut. A read that names its level is then answered, and is not strict.',
+  removed:
+    'An operator has removed a running member with a fixed id behind a cut. It serves what needs no other replica, and keeps its weak writes on its disk.',
   register: 'A CP map with one copy keeps a fleet from replacing the member that has it.',
   unfit: 'A new process whose disk was full gets no keys for ten minutes, and holds its rollout up meanwhile.',
   fixed: 'A cluster with fixed ids refuses a level that needs more members than it has.',
@@ -69,6 +72,8 @@ export interface Operation {
   isHinted?: boolean
   /** Whether its receipt has `strict: false`. For a read without a receipt: whether its caller lacked half of the processes. */
   isUnsure?: boolean
+  /** Whether its caller is cut off from some member, and still lists one that an operator is removing. */
+  isBehindRemoval?: boolean
 }
 
 /** The time for which a process had reason to believe that it held the lock. */

@@ -1,6 +1,6 @@
 /**
  * The laws Kept and Seen for one key. The store never destroys the last copy of an acknowledged write, and brings no deleted key back.
- * A strict read returns what was acknowledged before it began, or something later.
+ * A strict read returns what was acknowledged or read before it began, or something later.
  */
 import { textOf, type Exception, type Finding, type Operation } from './history.ts'
 import type { Fate } from './ledger.ts'
@@ -11,6 +11,8 @@ export interface Evidence {
   readonly plan: Pick<Overlapping, 'maps'>
   readonly fates: ReadonlyMap<Operation, Fate>
   readonly hasWrongClocks: boolean
+  /** True if the run has destroyed no data. No fate follows a write that only a read has spread. */
+  readonly isIntact?: boolean
   /** Whether all replicas were up and in touch throughout this time. Without this, they never count as such. */
   readonly wasCalm?: (fromMs: number, toMs: number) => boolean
   /** When the operator began to merge what the store could not decide. */
@@ -44,6 +46,14 @@ export function strengthOf(
   return { reads: isFresh && reads, writes: writes && (map.sloppy !== true || isHinted === false) }
 }
 
+/** Whether a read leaves its value on a write quorum: it is strict, and waits for at least W replicas. */
+function settles(map: MapPlan, read: Operation): boolean {
+  const { n = 3, r = map.read ?? 'quorum', w = map.write ?? 'quorum' } = map
+  const isCounted = typeof w === 'number' || w === 'quorum'
+  const isEnough = isCounted && countOf(read.level ?? map.level ?? r, n) >= countOf(w, n)
+  return ['get', 'getMany'].includes(read.kind) && isEnough && strengthOf(map, read).reads && read.isUnsure !== true
+}
+
 /** Whether a read is strict by its settings, although it can do without a majority of the voters. */
 export function mayMissReplacement(map: MapPlan, read: Pick<Operation, 'kind' | 'level'>): boolean {
   const { n = 3, r = map.read ?? 'quorum', w = map.write ?? 'quorum' } = map
@@ -60,9 +70,13 @@ export class KeyLaw {
   /** Those that may have taken effect. */
   readonly #writes: readonly Operation[]
 
-  constructor(evidence: Evidence, { map, key }: Pick<Operation, 'map' | 'key'>) {
+  readonly #reads: readonly Operation[]
+
+  /** @param calls those on the key, if reads are to be compared with each other */
+  constructor(evidence: Evidence, { map, key }: Pick<Operation, 'map' | 'key'>, calls: readonly Operation[] = []) {
     this.#evidence = evidence
     this.#map = evidence.plan.maps[map] as MapPlan
+    this.#reads = calls.filter((call) => call.outcome === 'ok' && settles(this.#map, call))
     this.#writes = [...evidence.fates.keys()].filter(
       (write) => write.key === key && (write.outcome === 'ok' || write.outcome === 'unknown'),
     )
@@ -75,10 +89,30 @@ export class KeyLaw {
     if (invented !== undefined)
       return { kind: 'kept/invented', what: `${textOf(read)} returns ${invented}, which no call has stored there` }
     if (read.value !== undefined || !strengthOf(this.#map, read).reads) return undefined
-    const finding = shown.length === 0 ? this.#absent(read) : this.#stale(read, shown)
+    const finding = (shown.length === 0 ? this.#absent(read) : this.#stale(read, shown)) ?? this.#wentBack(read, shown)
+    if (finding === undefined || !mayMissReplacement(this.#map, read)) return finding
     const isNamed = (read.level ?? this.#map.level) !== undefined
-    const isExempt = isNamed && read.isUnsure === true && mayMissReplacement(this.#map, read)
-    return finding === undefined || this.#applies('named', isExempt) ? undefined : finding
+    const isExempt =
+      this.#applies('named', isNamed && read.isUnsure === true) ||
+      this.#applies('removed', read.isBehindRemoval === true)
+    return isExempt ? undefined : finding
+  }
+
+  /** A `set` that a read has returned binds later reads, whether or not it was acknowledged. */
+  #wentBack(read: Operation, shown: readonly string[]): Finding | undefined {
+    const { isIntact = false, hasWrongClocks } = this.#evidence
+    if (this.#map.mode === 'cp' || this.#map.type !== undefined || !isIntact || hasWrongClocks) return undefined
+    const got = this.#writes.find(({ value }) => value === shown[0])
+    const isOlder = (set: Operation): boolean =>
+      got === undefined
+        ? this.#successorsOf(set, read.endedAtMs).every(({ value }) => value !== null)
+        : got.endedAtMs + 1 < set.beganAtMs
+    const earlier = this.#reads.find((other) => {
+      const set = this.#writes.find(({ kind, value }) => kind === 'set' && value === (other.shown ?? other.seen)?.[0])
+      return other.endedAtMs < read.beganAtMs && other.cluster === read.cluster && set !== undefined && isOlder(set)
+    })
+    const what = `the strict ${textOf(read)} returns ${shown[0] ?? 'nothing'}, which is older than what`
+    return earlier && { kind: 'seen/back', what: `${what} ${textOf(earlier)} had returned` }
   }
 
   /** Whether a strict read has to find this write, or one that has replaced it. */

@@ -117,11 +117,15 @@ export const ORDERLY = ['rollout', 'scale', 'absence', 'stop'] as const
 export const STORIES = [
   'cart',
   'weak cart',
+  'many carts',
+  'abandoned write',
+  'transfers',
   'flag',
   'session',
   'expiry',
   'restore',
   'alter and drop',
+  'alter after deletes',
   'retries',
 ] as const
 

@@ -8,7 +8,7 @@ import { askForAdvice, asksForAdvice } from './advice.ts'
 import { Calls } from './calls.ts'
 import { play, targetOf } from './events.ts'
 import { textOf, type Finding, type Operation, type Tenure } from './history.ts'
-import { KeyLaw, type Evidence } from './kept.ts'
+import { KeyLaw, strengthOf, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
 import { Load } from './load.ts'
 import { historyFrom, judgeLock, judgeRegister } from './one.ts'
@@ -106,7 +106,8 @@ export class Run {
   get #evidence(): Evidence {
     const { plan, ledger, hasWrongClocks, exceptions } = this.#site
     const wasCalm = (fromMs: number, toMs: number): boolean => this.calls.served.wasCalm(fromMs, toMs)
-    return { plan, fates: ledger.fates, hasWrongClocks, wasCalm, exceptions, mergedAtMs: this.#mergedAtMs }
+    const isIntact = !this.#site.hasLostData && this.#site.amnesias.length === 0
+    return { plan, fates: ledger.fates, isIntact, hasWrongClocks, wasCalm, exceptions, mergedAtMs: this.#mergedAtMs }
   }
 
   async #until(holds: () => boolean, withinMs: number): Promise<boolean> {
@@ -143,7 +144,7 @@ export class Run {
       const { kind, at: _at, atMs: _atMs, ...details } = step
       const named = ['rollout', 'scale', 'all snapshots', 'no DNS', ...SURGES].includes(kind) ? undefined : pod
       site.pods.note(named, `* ${kind} ${wordsOf(details)}`)
-      const period = { fromMs, toMs: Infinity }
+      const period = { fromMs, toMs: Infinity, isStall: kind === 'pause' }
       if (!isAmong(ORDERLY, kind) || step.flaw !== undefined) site.disturbances.push(period)
       await play(site, step, pod)
       period.toMs = site.pods.nowMs
@@ -428,9 +429,13 @@ export class Run {
         site.excuse('amnesia')
         continue
       }
-      const where = places
-        .filter(({ has }) => has(write))
-        .map(({ disk, isSetAside }) => (isSetAside ? `${disk} (set aside)` : disk))
+      const holding = places.filter(({ has }) => has(write))
+      const isWeak = !strengthOf(site.plan.maps[write.map] as MapPlan, write).writes
+      if (isWeak && holding.length > 0 && holding.every(({ pod }) => site.controller.retired.has(pod.slot))) {
+        site.excuse('removed')
+        continue
+      }
+      const where = holding.map(({ disk, isSetAside }) => (isSetAside ? `${disk} (set aside)` : disk))
       const what = `${audit.missing.length} acknowledged writes are missing. ${textOf(write)} is on ${where.join(', ') || 'no disk'}`
       site.report({ kind: where.length === 0 ? 'kept/erased' : 'kept/stranded', what })
     }
@@ -476,8 +481,8 @@ export class Run {
   #judgeReads(calls: readonly Operation[]): void {
     const site = this.#site
     const about = calls[0] as Operation
-    const law = new KeyLaw(this.#evidence, about)
-    const merciless = new KeyLaw({ ...this.#evidence, exceptions: undefined }, about)
+    const law = new KeyLaw(this.#evidence, about, calls)
+    const merciless = new KeyLaw({ ...this.#evidence, exceptions: undefined }, about, calls)
     for (const read of calls.filter(({ seen }) => seen !== undefined)) {
       const finding = law.judge(read)
       if (finding !== undefined) site.report(finding)

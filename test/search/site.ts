@@ -35,6 +35,9 @@ const FOUNDING_MS = 3_000
 /** A call that a disturbance meets can have begun this long before, and the processes need as long to find each other again. */
 const ECHO_MS = 6_000
 
+const meet = (one: Period, other: Period): boolean =>
+  other.fromMs <= one.toMs + ECHO_MS && one.fromMs <= other.toMs + ECHO_MS
+
 const bootstrapNumberOf = (store: Store | undefined): number =>
   store instanceof Node
     ? (store.wiring.mesh.identity.bootstrapNumber ?? 0)
@@ -56,7 +59,9 @@ export class Site {
   /** The times in which the exception of this name applies. */
   readonly amnesias: Period[] = []
   /** The times of everything but orderly starts and stops. */
-  readonly disturbances: Period[] = []
+  readonly disturbances: (Period & { readonly isStall?: boolean })[] = []
+  /** The fixed ids that an operator has left out of the members. */
+  readonly removedIds = new Set<string>()
   /** The calls that break a law, or cannot be judged, but for an exception. */
   excusedCalls = 0
   hasWrongClocks = false
@@ -151,8 +156,20 @@ export class Site {
     for (const amnesia of this.amnesias) amnesia.toMs = Math.min(amnesia.toMs, this.pods.nowMs)
   }
 
-  isDisturbed({ fromMs, toMs }: Period): boolean {
-    return this.disturbances.some((other) => other.fromMs <= toMs + ECHO_MS && fromMs <= other.toMs + ECHO_MS)
+  isDisturbed(period: Period): boolean {
+    return this.disturbances.some((other) => meet(period, other))
+  }
+
+  /** As `isDisturbed`, but a process that only stalls does not count. */
+  mayHaveTwoOrderers(period: Period): boolean {
+    return this.disturbances.some((other) => other.isStall !== true && meet(period, other))
+  }
+
+  /** As in `Operation`. */
+  isBehindRemoval({ machine, store }: Caller): boolean {
+    if (this.removedIds.size === 0) return false
+    const members = machine.run(() => store.members())
+    return members.some(({ id }) => this.removedIds.has(id)) && members.some(({ state }) => state !== 'reachable')
   }
 
   /** Applies `linkFaults` to the machines that exist now. */

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { BackupKeyspace, type KeyCopy } from '../../src/api/backup/backup.ts'
 import { Node } from '../../src/api/node/node.ts'
 import type { KeyspaceDefinition, MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
-import { tellCart } from './cart.ts'
+import { tellCart, tellManyCarts } from './cart.ts'
 import type { Story } from './plan.ts'
 import { tellSession } from './sessions.ts'
 import type { Caller } from './site.ts'
@@ -18,6 +18,14 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
     case 'cart':
     case 'weak cart':
       return tellCart(teller, { hasWeak: story.kind === 'weak cart' })
+    case 'many carts':
+      return tellManyCarts(teller)
+    case 'abandoned write':
+      return tellAbandonedWrite(teller)
+    case 'transfers':
+      return Promise.all(BALLS.map((_, ball) => tellTransfers(teller, ball)))
+    case 'alter after deletes':
+      return tellAlterAfterDeletes(teller)
     case 'flag':
       return Promise.all([tellFlag(teller, 'flags', {}), tellFlag(teller, 'r1w3', { r: 1, w: 3 })])
     case 'session':
@@ -47,12 +55,13 @@ async function tellFlag(teller: Teller, name: string, options: MapOptions<number
     return told
   }
   const read = async (by: Caller): Promise<void> => {
+    const isBehindRemoval = teller.stage.site.isBehindRemoval(by)
     const told = await teller.call(`${name}.get(sale)`, (store) => flags(store).get('sale', { timeoutMs: 500 }), by)
     if (told.isOk && (told.value ?? 0) < number && !inDoubt.has(told.value))
       teller.report(
         'seen/stale',
         `${name}.get(sale) returns ${told.value} in ${by.name}, after ${number} was acknowledged`,
-        teller.stage.site.hasWrongClocks && 'clock',
+        teller.stage.site.hasWrongClocks ? 'clock' : name === 'r1w3' && isBehindRemoval && 'removed',
       )
   }
   const play = async (): Promise<void> => {
@@ -61,6 +70,64 @@ async function tellFlag(teller: Teller, name: string, options: MapOptions<number
   }
   await play()
   await teller.inRounds(play)
+}
+
+/** A write that is aborted at once can stay on one replica. Once a read has returned it, no later read returns the value before it. */
+function tellAbandonedWrite(teller: Teller): Promise<void> {
+  const drafts = (store: Store): ReplicatedMap<string> => store.map<string>('drafts')
+  const abandon = (store: Store, key: string): Promise<unknown> => {
+    const controller = new AbortController()
+    const written = drafts(store).set(key, 'new', { signal: controller.signal })
+    controller.abort()
+    return written
+  }
+  return teller.inRounds(async (round) => {
+    const [key, callers] = [`draft-${round}`, teller.stage.callers()]
+    const inTurn = [...callers, ...callers].slice(round % callers.length).slice(0, callers.length)
+    if (!(await teller.call(`drafts.set(${key})`, (store) => drafts(store).set(key, 'old'), inTurn[0])).isOk) return
+    await teller.call(`drafts.set(${key}), aborted`, (store) => abandon(store, key), inTurn[0])
+    await sleep(20)
+    let hasSeenNew = false
+    for (const caller of inTurn) {
+      const told = await teller.call(`drafts.get(${key})`, (store) => drafts(store).get(key), caller)
+      if (told.isOk && hasSeenNew && told.value !== 'new')
+        teller.report('seen/back', `drafts.get(${key}) returns ${told.value} in ${caller.name}, after a read of new`)
+      hasSeenNew ||= told.isOk && told.value === 'new'
+    }
+  })
+}
+
+const BALLS = ['red', 'green', 'blue', 'black', 'white', 'grey', 'pink', 'brown', 'gold']
+
+/** A ball passes from key to key, and counts its moves. Each transaction deletes one key and fills another. Three maps have a leader each. */
+async function tellTransfers(teller: Teller, number: number): Promise<void> {
+  const ball = BALLS[number] as string
+  const keys = ['left', 'middle', 'right'].map((place) => `${ball}-${place}`)
+  const hands = (store: Store): ReplicatedMap<number> =>
+    store.map<number>(`hands-${number % 3}`, { mode: 'cp', leader: true })
+  const passed = (balls: readonly (number | undefined)[]): (number | undefined)[] =>
+    keys.map((_, at) => balls.at(at - 1)).map((moves) => (moves === undefined ? undefined : moves + 1))
+  if (!(await teller.call(`hands.set(${keys[0]})`, (store) => hands(store).set(keys[0] as string, 0))).isOk) return
+  const moves = { least: 0, most: 0 }
+  const pass = async (): Promise<boolean> => {
+    const told = await teller.call('', (store) => hands(store).transact(keys, passed))
+    if (told.isOk || told.error?.outcome !== 'none') moves.most++
+    if (!told.isOk) return false
+    const [count = 0, ...others] = told.value.filter((value) => value !== undefined)
+    const what = `after ${moves.least} and at most ${moves.most} moves of the ${ball} ball, its keys have ${JSON.stringify(told.value)}`
+    if (others.length > 0 || count <= moves.least || count > moves.most) teller.report('one/transaction', what)
+    moves.least = count
+    return true
+  }
+  // A leader has to end between the commit of a transaction and the writes of its keys.
+  for (let dueAtMs = 0; teller.leftMs > 0;) {
+    const isImminent = teller.isNearEvent({ aheadMs: 45, behindMs: 0 })
+    const isDue = isImminent || teller.nowMs >= dueAtMs
+    if (isDue) dueAtMs = teller.nowMs + 20_000
+    if (!(isDue && (await pass()))) await sleep(20)
+    else if (isImminent) await sleep(1)
+  }
+  await pass()
 }
 
 const TTL_MS = 800
@@ -152,6 +219,39 @@ async function tellAlterAndDrop(teller: Teller): Promise<void> {
   await expect(undefined, 'a drop')
   if ((await call('scratch.set(note)', (store) => scratch(store).set('note', 'second'))).isOk)
     await expect('second', 'a drop and a set')
+}
+
+/** Keys are deleted while a replica is away. As soon as it is back, the map is altered to read from any one replica. */
+async function tellAlterAfterDeletes(teller: Teller): Promise<void> {
+  const { callers, site } = teller.stage
+  const notes = (store: Store): ReplicatedMap<string> => store.map<string>('notes')
+  const reached = ({ machine, store }: Caller): number => {
+    const members = machine.run(() => store.members())
+    return members.filter(({ state }) => state === 'reachable').length / members.length
+  }
+  const keys = ['a', 'b', 'c', 'd']
+  const filled = await teller.call('notes.setMany', (store) => notes(store).setMany(keys.map((key) => [key, 'note'])))
+  if (!filled.isOk) return
+  const inMajority = (): Caller | undefined => callers().find((caller) => reached(caller) > 0.5 && reached(caller) < 1)
+  while (teller.leftMs > 2_000 && inMajority() === undefined) await sleep(250)
+  await sleep(Math.min(teller.leftMs, 300))
+  const deleted: string[] = []
+  const deleter = inMajority()
+  for (const key of keys.slice(1))
+    if ((await teller.call(`notes.delete(${key})`, (store) => notes(store).delete(key), deleter)).isOk)
+      deleted.push(key)
+  while (teller.leftMs > 0 && callers().some((caller) => reached(caller) < 1)) await sleep(25)
+  const alter = (store: Store): Promise<unknown> =>
+    store.alterKeyspace('notes', { r: 1, w: 3 }, { signal: AbortSignal.timeout(5_000) })
+  await teller.call('alterKeyspace(notes)', alter)
+  const check = async (caller: Caller): Promise<void> => {
+    const isBehindRemoval = site.isBehindRemoval(caller)
+    const told = await teller.call('notes.getMany', (store) => notes(store).getMany(['a', ...deleted]), caller)
+    const found = told.isOk && told.value.errors.size === 0 ? [...told.value.keys()].join() : 'a'
+    const what = `after an alter, ${caller.name} finds [${found}] of a kept key a and the deleted keys ${deleted.join()}`
+    if (found !== 'a') teller.report('seen/redefined', what, isBehindRemoval && 'removed')
+  }
+  await Promise.all(callers().map(check))
 }
 
 /** An addition that fails is repeated as its error says, and counts once. */

@@ -26,11 +26,13 @@ const ROUNDS = 8
 export class Teller {
   readonly stage: Stage
   readonly #endsAtMs: number
+  readonly #eventsAtMs: readonly number[]
   #turn: number
 
   constructor({ first, forMs }: Story, stage: Stage) {
     this.stage = stage
     this.#turn = first
+    this.#eventsAtMs = stage.site.plan.steps.filter((step) => 'at' in step).map(({ atMs }) => this.nowMs + atMs)
     this.#endsAtMs = this.nowMs + forMs
   }
 
@@ -40,6 +42,12 @@ export class Teller {
 
   get leftMs(): number {
     return Math.max(0, this.#endsAtMs - this.nowMs)
+  }
+
+  /** Whether an event begins within `aheadMs`, or began no more than `behindMs` ago. Stories begin with the plan. */
+  isNearEvent({ aheadMs, behindMs }: { readonly aheadMs: number; readonly behindMs: number }): boolean {
+    const { nowMs } = this
+    return this.#eventsAtMs.some((atMs) => atMs - aheadMs <= nowMs && nowMs <= atMs + behindMs)
   }
 
   /** Whether nothing has changed since well before this time, and every process reaches every member. */
