@@ -171,8 +171,8 @@ export const CAUSALITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'erased-dots-untold',
     file: 'core/ap/put.ts',
-    before: 'withAllUpTo(seen, { actor: answer.actor, counter: answer.floor })',
-    after: 'seen',
+    before: 'withAllUpTo(this.plan.context, { actor: answer.actor, counter: answer.floor })',
+    after: 'this.plan.context',
     breaks: 'a write after removed ones tells the other replicas that those are over',
     tests: ['unit/core/ap/put.test.ts'],
   },

@@ -54,15 +54,15 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'unflushed-write-acknowledged-late',
     file: 'core/ap/put.ts',
-    before: '(awaitsFlush || this.#awaits',
-    after: '(this.#awaits',
+    before: 'this.#isUnflushed && needsFlushAt(this.#dotRequest.position, this.plan)',
+    after: 'false',
     breaks: 'that also holds when an operation has taken the write over',
     tests: ['unit/core/ap/put.test.ts'],
   },
   {
     name: 'lost-write-assigned-again',
     file: 'core/ap/put.ts',
-    before: 'this.#mayBeLost ? op + UNFLUSHED : op',
+    before: 'mayBeLost ? op + UNFLUSHED : op',
     after: 'op',
     breaks: 'a retry of a write that a crash has lost gets no second dot',
     tests: UNFLUSHED,

@@ -1,6 +1,6 @@
 /**
- * The calls of this process that take turns on a key. Each key has one queue, which is bounded and served in rounds. A call
- * leaves it when its time is up or its signal aborts.
+ * The calls of this process that are served one after the other on a key. Each key has one queue, which is bounded and
+ * served in rounds. A call leaves it when its time is up or its signal aborts.
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { CallContext } from '../../runtime/async-context.ts'
@@ -40,7 +40,9 @@ export abstract class QueuedCall<Out = unknown> {
     })
   }
 
-  /** Runs one round for this call, which is the first of the queue, and for those behind it that can share the round. */
+  /**
+   * Runs one round for this call, which is the first of the queue, and for those behind it that can share the round.
+   */
   abstract serve(queue: CallQueue): Promise<void>
 
   enter(queue: CallQueue, { waits }: { readonly waits: boolean }): void {
@@ -152,8 +154,8 @@ export class CallQueues {
 }
 
 /**
- * After a timeout, passes over the calls that have little time left, if others have more. Under overload every round would
- * otherwise be spent on a call that cannot see its end.
+ * After a timeout, passes over the calls that have little time left, if others have more. Under overload every round
+ * would otherwise be spent on a call that cannot see its end.
  */
 function shed(queue: CallQueue): void {
   const late = queue.leading(({ allowance }) => allowance.leftMs <= SHED_SHARE * allowance.timeoutMs)

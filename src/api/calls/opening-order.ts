@@ -8,7 +8,7 @@
  */
 import { bound } from '../../runtime/async-context.ts'
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
-import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
+import type { DeferredWrites } from '../../runtime/calls/write-backlog.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { clearTimeout, performance, setTimeout } from '../../runtime/system/timers.ts'
 import { afterOpening, type CallOptions, type DefaultTimeouts } from './call-options.ts'
@@ -34,7 +34,7 @@ interface Turn extends WrittenKeys {
   isOver: boolean
 }
 
-export class OpeningOrder implements HeldWrites {
+export class OpeningOrder implements DeferredWrites {
   readonly #gate: CallGate
   readonly #orderOf: (keyspace: string) => WriteOrder
   /** In the order of the calls. */
@@ -139,14 +139,14 @@ export class OpeningOrder implements HeldWrites {
     write: (leftMs: number) => Promise<Out>,
   ): Promise<Out> {
     const endsAtMs = performance.now() + leftMs
-    if (this.#held++ === 0) this.#gate.heldWrites.add(this)
+    if (this.#held++ === 0) this.#gate.deferredWrites.add(this)
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         clearTimeout(timer)
         removeAbortListener?.()
         turn.start = undefined
         turn.isOver = true
-        if (--this.#held === 0) this.#gate.heldWrites.delete(this)
+        if (--this.#held === 0) this.#gate.deferredWrites.delete(this)
       }
       const abort = (): void => {
         leave()

@@ -1,14 +1,14 @@
 /**
  * Keeps the writes of this process on one key in the order of their calls.
  *
- * A write can be overtaken if it reads first, or if a later one reaches another replica first. So later ones wait here, unless they
- * commute with it or keep their order in another way. All start when one has waited for half of its
- * time. A call that is made while a function of the key runs does not wait, since the function may wait for it.
+ * A write can be overtaken if it reads first, or if a later one reaches another replica first. So later ones wait here,
+ * unless they commute with it or keep their order in another way. All start when one has waited for half of its time. A
+ * call that is made while a function of the key runs does not wait, since the function may wait for it.
  */
 import { bound } from '../../runtime/async-context.ts'
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
-import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
+import type { DeferredWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from './call-options.ts'
 import { abortedWrite, CallQueues } from './call-queues.ts'
 import { clearTimeout, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
@@ -19,7 +19,10 @@ export interface WriteKind {
   readonly joinsQueue?: true
   /** Those that are under way in this group. */
   readonly group?: string
-  /** The elements or fields that it changes. Within its group, it waits for the writes of those that have another effect. */
+  /**
+   * The elements or fields that it changes. Within its group, it waits for the writes of those that have another
+   * effect.
+   */
   readonly parts?: readonly string[]
   readonly effect?: unknown
 }
@@ -47,7 +50,7 @@ interface Waiter {
 /** A write waits for earlier ones for at most this share of its time. */
 export const WAIT_SHARE: number = 1 / 2
 
-export class WriteOrder implements HeldWrites {
+export class WriteOrder implements DeferredWrites {
   readonly queues: CallQueues = new CallQueues((key) => this.#advance(key))
   readonly #gate: CallGate
   readonly #waitersMax: number
@@ -62,7 +65,7 @@ export class WriteOrder implements HeldWrites {
   }
 
   /** Whether a call has to `wait`. Otherwise the caller starts it. */
-  holds(key: string, kind: WriteKind): boolean {
+  mustWait(key: string, kind: WriteKind): boolean {
     const waiters = this.#waiting.size === 0 ? 0 : (this.#waiting.get(key)?.size ?? 0)
     if ((waiters === 0 && !this.#isBehind(key, kind)) || !this.#gate.isCallable) return false
     if (waiters < this.#waitersMax && !this.isInFunction(key)) return true
@@ -98,14 +101,14 @@ export class WriteOrder implements HeldWrites {
     if (signal?.aborted === true) return write('released')
     const waiters = this.#waiting.get(key) ?? new Set()
     this.#waiting.set(key, waiters)
-    this.#gate.heldWrites.add(this)
+    this.#gate.deferredWrites.add(this)
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         clearTimeout(timer)
         removeAbortListener?.()
         waiters.delete(waiter)
         if (waiters.size === 0) this.#waiting.delete(key)
-        if (this.#waiting.size === 0) this.#gate.heldWrites.delete(this)
+        if (this.#waiting.size === 0) this.#gate.deferredWrites.delete(this)
       }
       const start = async (cause: StartCause): Promise<Out> => {
         leave()
@@ -159,7 +162,7 @@ export class WriteOrder implements HeldWrites {
 
   startAll(): void {
     // Each write that starts would otherwise call this again, if the coordinator is full.
-    this.#gate.heldWrites.delete(this)
+    this.#gate.deferredWrites.delete(this)
     for (const key of this.#waiting.keys()) this.#startAllOf(key)
   }
 

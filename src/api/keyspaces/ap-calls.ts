@@ -5,7 +5,7 @@
  * then pretenures such literals. Each keeps its young result alive, and a get can take three times as long.
  */
 import type { GetResult } from '../../core/ap/get.ts'
-import type { PutResult } from '../../core/ap/put.ts'
+import type { PutResult } from '../../core/ap/put-plan.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import type { Repair } from '../../core/model/options/options.ts'
 import type { Level } from '../../core/model/quorum/level.ts'

@@ -259,7 +259,7 @@ export class CpKeyspace<V = unknown> {
   #compute<T>(update: Update<T>): Promise<Updated<T>> {
     const kind = update.isAsync ? QUEUED : PLAIN_UPDATE
     this.#config.gate.hastenWrites(this.name, update.key)
-    if (!this.#order.holds(update.key, kind)) return this.#begin(update)
+    if (!this.#order.mustWait(update.key, kind)) return this.#begin(update)
     return this.#order.wait(update.key, kind, update.allowance, () => this.#begin(update))
   }
 
@@ -431,7 +431,7 @@ export class CpKeyspace<V = unknown> {
   write(key: string, value: Uint8Array | null, given: ChangeOptions): Promise<Changed> {
     const options = optionsOf(given, CHANGE_FIELDS, 'a change')
     const isUpdate = options.ttlMs === 'keep' && value !== null && options.ifRevision === undefined
-    const waits = this.#order.holds(key, isUpdate ? KEEPING_WRITE : WRITE)
+    const waits = this.#order.mustWait(key, isUpdate ? KEEPING_WRITE : WRITE)
     return this.asAttempt(
       key,
       options,

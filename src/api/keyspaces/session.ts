@@ -24,7 +24,7 @@ import {
 import { contextOf, versionsOf } from '../../core/model/records/merge.ts'
 import { contextToken, parseContextToken } from './context-token.ts'
 import { ownText } from '../../core/base/own-text.ts'
-import type { PutResult } from '../../core/ap/put.ts'
+import type { PutResult } from '../../core/ap/put-plan.ts'
 import type { Exposure, PutCall } from '../../core/requests/coordinator-calls.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 

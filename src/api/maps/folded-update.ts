@@ -1,14 +1,15 @@
 /**
- * An update of an AP map. Those that wait for one key in this process are *folded*: they share one read and one write, and each
- * function gets the result of the one before it.
+ * An update of an AP map. Those that wait for one key in this process are *folded*: they share one read and one write,
+ * and each function gets the result of the one before it.
  *
- * Only updates that began before the read share it, so each sees all that was acknowledged before it. None ends before the
- * value that its function saw is stored, and the change of one that has ended with the outcome `none` is never written.
+ * Only updates that began before the read share it, so each sees all that was acknowledged before it. None ends before
+ * the value that its function saw is stored, and the change of one that has ended with the outcome `none` is never
+ * written.
  */
 import { isSameBytes } from '../../core/base/same-bytes.ts'
 import { covers } from '../../core/model/records/causal-context.ts'
 import { contextOf } from '../../core/model/records/merge.ts'
-import type { PutResult } from '../../core/ap/put.ts'
+import type { PutResult } from '../../core/ap/put-plan.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
@@ -49,7 +50,10 @@ export interface UpdatePlan {
 /** The services of the handle through which an update was made. */
 export interface UpdateSteps<V, Plan> {
   readonly valueBytesMax: number
-  /** Resolves to `undefined` if it has to be repeated: the key has changed meanwhile, or the keyspace has only just opened. */
+  /**
+   * Resolves to `undefined` if it has to be repeated: the key has changed meanwhile, or the keyspace has only just
+   * opened.
+   */
   read(plan: Plan, options: CallOptions): Promise<Basis | undefined>
   entryOf(plan: Plan, basis: Basis): Entry<V>
   /** Counts the steps of another call as those of this call too. */
@@ -74,8 +78,8 @@ interface Fold<V, Plan extends UpdatePlan> {
 
 const ROUND_UPDATES_MAX = 1_024
 /**
- * An update that has had so many conflicts for so long pauses, for up to this share of the time that it has lost. Until then it
- * can expect a turn (core/ap/update-turns.ts), in which all other processes would wait for its pause.
+ * An update that has had so many conflicts for so long pauses, for up to this share of the time that it has lost. Until
+ * then it can expect priority (core/ap/update-priority.ts), during which all other processes would wait for its pause.
  */
 const ATTEMPTS_AT_ONCE = 3
 const AT_ONCE_MS = 250

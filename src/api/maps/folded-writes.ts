@@ -1,9 +1,10 @@
 /**
  * Folds the sets and deletes of a busy key in an AP map.
  *
- * While a write of a key is under way, further ones with the same options are held. Only the last of them is then sent, since it
- * replaces the others, and all end with its result. Held writes start early before any other call of this process on their key,
- * so no call overtakes them, and after a share of their timeout, so a write that hangs does not take their time.
+ * While a write of a key is under way, further ones with the same options are deferred. Only the last of them is then
+ * sent, since it replaces the others, and all end with its result. Deferred writes start early before any other call of
+ * this process on their key, so no call overtakes them, and after a share of their timeout, so a write that hangs does
+ * not take their time.
  */
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Call } from '../../core/requests/coordinator-calls.ts'
@@ -12,7 +13,7 @@ import type { Receipt } from '../../core/requests/receipt.ts'
 import { bound, inBackground } from '../../runtime/async-context.ts'
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
-import type { HeldWrites } from '../../runtime/calls/write-backlog.ts'
+import type { DeferredWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from '../calls/call-options.ts'
 import { abortedWrite, tooManyWrites } from '../calls/call-queues.ts'
 import type { WriteKind, WriteOrder } from '../calls/write-order.ts'
@@ -31,9 +32,12 @@ export interface WritePlan extends WriteKind {
   readonly signal: AbortSignal | undefined
   readonly allowance: Allowance
   /** Its place among the writes under way, which `admit` assigns, and the write that was there before it. */
-  slot: number
-  earlierInSlot: WritePlan | undefined
-  /** The write of its key that has started next, and one far down that chain. The chain grows while any of them is under way. */
+  bucket: number
+  earlierInBucket: WritePlan | undefined
+  /**
+   * The write of its key that has started next, and one far down that chain. The chain grows while any of them is under
+   * way.
+   */
   next: WritePlan | undefined
   lastKnown: WritePlan | undefined
   /** It shares them with the writes of its key that are under way when it starts. */
@@ -45,7 +49,7 @@ export interface WritePlan extends WriteKind {
 /** Starts a write without its signal. It has the time that is left to the write that has waited longest. */
 type Send = (oldest: Allowance) => Promise<Receipt>
 
-interface Held {
+interface Deferred {
   readonly plan: WritePlan
   readonly send: Send
   readonly resolve: (receipt: Receipt) => void
@@ -62,18 +66,18 @@ interface FoldConfig {
 }
 
 const AWAITED: WriteKind = { group: 'awaited' }
-const HOLD_TIMEOUTS = 0.1
+const DEFER_TIMEOUTS = 0.1
 /** A power of two. */
-const SLOTS = 1_024
+const BUCKETS = 1_024
 
-export class FoldedWrites implements HeldWrites {
+export class FoldedWrites implements DeferredWrites {
   readonly #config: FoldConfig
   /**
-   * The writes under way, by the hash of their keys: in each slot a list that begins with the latest. A `Map` that gains and loses a
-   * key with every write makes each set measurably slower.
+   * The writes under way, by the hash of their keys: in each bucket a list that begins with the latest. A `Map` that
+   * gains and loses a key with every write makes each set measurably slower.
    */
-  readonly #underWay = Array.from<WritePlan | undefined>({ length: SLOTS })
-  readonly #held = new Map<string, { readonly writes: Set<Held>; readonly timer: NodeJS.Timeout }>()
+  readonly #underWay = Array.from<WritePlan | undefined>({ length: BUCKETS })
+  readonly #deferred = new Map<string, { readonly writes: Set<Deferred>; readonly timer: NodeJS.Timeout }>()
   /** By key: what to call when no write is under way any more. */
   readonly #onIdle = new Map<string, () => void>()
 
@@ -82,34 +86,34 @@ export class FoldedWrites implements HeldWrites {
   }
 
   /**
-   * `held`: the write has to be held. Otherwise the caller starts it, and reports its end. `overtakes`: an earlier write of its key is
-   * under way, and may have to end with this one.
+   * `deferred`: the write has to be deferred. Otherwise the caller starts it, and reports its end. `overtakes`: an
+   * earlier write of its key is under way, and may have to end with this one.
    */
-  admit(plan: WritePlan): 'alone' | 'overtakes' | 'held' {
-    plan.slot = slotOf(plan.key)
-    if (this.#underWay[plan.slot] === undefined && this.#held.size === 0) {
-      this.#underWay[plan.slot] = plan
+  admit(plan: WritePlan): 'alone' | 'overtakes' | 'deferred' {
+    plan.bucket = bucketOf(plan.key)
+    if (this.#underWay[plan.bucket] === undefined && this.#deferred.size === 0) {
+      this.#underWay[plan.bucket] = plan
       return 'alone'
     }
     if (!this.#config.gate.isCallable || plan.signal?.aborted === true) return 'alone'
     const latest = this.#latestBeside(plan)
-    if (latest !== undefined && isAlike(latest, plan)) return 'held'
+    if (latest !== undefined && isAlike(latest, plan)) return 'deferred'
     this.#start(plan.key)
     return this.#enter(plan) ? 'overtakes' : 'alone'
   }
 
   /** The latest write of its key that is under way. */
-  #latestBeside({ key, slot }: Pick<WritePlan, 'key' | 'slot'>): WritePlan | undefined {
-    let other = this.#underWay[slot]
-    while (other !== undefined && other.key !== key) other = other.earlierInSlot
+  #latestBeside({ key, bucket }: Pick<WritePlan, 'key' | 'bucket'>): WritePlan | undefined {
+    let other = this.#underWay[bucket]
+    while (other !== undefined && other.key !== key) other = other.earlierInBucket
     return other
   }
 
   /** Returns whether it follows another write of its key. */
   #enter(plan: WritePlan): boolean {
     const latest = this.#latestBeside(plan)
-    plan.earlierInSlot = this.#underWay[plan.slot]
-    this.#underWay[plan.slot] = plan
+    plan.earlierInBucket = this.#underWay[plan.bucket]
+    this.#underWay[plan.bucket] = plan
     if (latest === undefined) return false
     plan.puts = latest.puts
     plan.overlaps = true
@@ -120,15 +124,15 @@ export class FoldedWrites implements HeldWrites {
   }
 
   ended(plan: WritePlan): void {
-    const { key, slot, earlierInSlot } = plan
-    const isAwaited = this.#held.size > 0 && this.#held.has(key) && (this.#latestBeside(plan) ?? plan) === plan
-    let later = this.#underWay[slot]
-    if (later === plan) this.#underWay[slot] = earlierInSlot
+    const { key, bucket, earlierInBucket } = plan
+    const isAwaited = this.#deferred.size > 0 && this.#deferred.has(key) && (this.#latestBeside(plan) ?? plan) === plan
+    let later = this.#underWay[bucket]
+    if (later === plan) this.#underWay[bucket] = earlierInBucket
     else {
-      while (later !== undefined && later.earlierInSlot !== plan) later = later.earlierInSlot
-      if (later !== undefined) later.earlierInSlot = earlierInSlot
+      while (later !== undefined && later.earlierInBucket !== plan) later = later.earlierInBucket
+      if (later !== undefined) later.earlierInBucket = earlierInBucket
     }
-    plan.earlierInSlot = undefined
+    plan.earlierInBucket = undefined
     if (isAwaited) this.#startSoon(key)
     const onIdle = this.#onIdle.size === 0 ? undefined : this.#onIdle.get(key)
     if (onIdle === undefined || this.#latestBeside(plan) !== undefined) return
@@ -138,16 +142,19 @@ export class FoldedWrites implements HeldWrites {
 
   /** Whether a write of its key is under way that could undo this one, since it cannot end with it. */
   hasOtherGroup(plan: WritePlan): boolean {
-    for (let other = this.#underWay[slotOf(plan.key)]; other !== undefined; other = other.earlierInSlot)
+    for (let other = this.#underWay[bucketOf(plan.key)]; other !== undefined; other = other.earlierInBucket)
       if (other.key === plan.key && other.group !== plan.group) return true
     return false
   }
 
-  /** Makes later writes of the key wait for those under way. The read of an update, say, could reach a replica before they do. */
+  /**
+   * Makes later writes of the key wait for those under way. The read of an update, say, could reach a replica before
+   * they do.
+   */
   recordIn(order: WriteOrder, key: string): void {
     if (order.queues.has(key) || !this.#config.gate.isCallable) return
     this.#start(key)
-    if (this.#latestBeside({ key, slot: slotOf(key) }) === undefined || this.#onIdle.has(key)) return
+    if (this.#latestBeside({ key, bucket: bucketOf(key) }) === undefined || this.#onIdle.has(key)) return
     order.began(key, AWAITED)
     this.#onIdle.set(key, () => order.ended(key))
   }
@@ -157,7 +164,7 @@ export class FoldedWrites implements HeldWrites {
     queueMicrotask(() => this.#start(key))
   }
 
-  hold(plan: WritePlan, send: Send): Promise<Receipt> {
+  defer(plan: WritePlan, send: Send): Promise<Receipt> {
     const { signal } = plan
     const writes = this.#writesOf(plan)
     let removeAbortListener: (() => void) | undefined
@@ -174,28 +181,28 @@ export class FoldedWrites implements HeldWrites {
     }).finally(removeAbortListener)
   }
 
-  #writesOf({ key, allowance }: WritePlan): Set<Held> {
-    const known = this.#held.get(key)
+  #writesOf({ key, allowance }: WritePlan): Set<Deferred> {
+    const known = this.#deferred.get(key)
     if (known !== undefined) return known.writes
     const { gate } = this.#config
-    const writes = new Set<Held>()
-    const holdMs = HOLD_TIMEOUTS * Math.max(0, allowance.leftMs)
-    this.#held.set(key, {
+    const writes = new Set<Deferred>()
+    const deferMs = DEFER_TIMEOUTS * Math.max(0, allowance.leftMs)
+    this.#deferred.set(key, {
       writes,
-      timer: inBackground(() => setTimeout(() => this.#start(key), holdMs), gate.system),
+      timer: inBackground(() => setTimeout(() => this.#start(key), deferMs), gate.system),
     })
-    gate.heldWrites.add(this)
+    gate.deferredWrites.add(this)
     return writes
   }
 
-  /** Starts the held writes of a key. */
+  /** Starts the deferred writes of a key. */
   #start(key: string): void {
-    const held = this.#held.get(key)
-    if (held === undefined) return
-    this.#held.delete(key)
-    clearTimeout(held.timer)
-    if (this.#held.size === 0) this.#config.gate.heldWrites.delete(this)
-    const writes = [...held.writes]
+    const deferred = this.#deferred.get(key)
+    if (deferred === undefined) return
+    this.#deferred.delete(key)
+    clearTimeout(deferred.timer)
+    if (this.#deferred.size === 0) this.#config.gate.deferredWrites.delete(this)
+    const writes = [...deferred.writes]
     const [oldest, last] = [writes[0], writes.at(-1)]
     if (oldest === undefined || last === undefined) return
     this.#enter(last.plan)
@@ -214,14 +221,14 @@ export class FoldedWrites implements HeldWrites {
 
   startAll(): void {
     // Each write that starts would otherwise call this again, if the coordinator is full.
-    this.#config.gate.heldWrites.delete(this)
-    for (const key of this.#held.keys()) this.#start(key)
+    this.#config.gate.deferredWrites.delete(this)
+    for (const key of this.#deferred.keys()) this.#start(key)
   }
 }
 
-function slotOf(key: string): number {
+function bucketOf(key: string): number {
   let hash = 0
-  for (let at = 0; at < key.length; at++) hash = (31 * hash + key.charCodeAt(at)) & (SLOTS - 1)
+  for (let at = 0; at < key.length; at++) hash = (31 * hash + key.charCodeAt(at)) & (BUCKETS - 1)
   return hash
 }
 

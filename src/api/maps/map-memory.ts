@@ -7,7 +7,7 @@ import type { FoldedWrites } from './folded-writes.ts'
 import type { WriteContexts } from './write-contexts.ts'
 
 /** Contexts belong to a keyspace and not to its name, which another keyspace can take after a drop. */
-type Stored = { readonly records: number }
+type Stored = { readonly storageId: number }
 
 export class MapMemory {
   readonly #contexts: WriteContexts
@@ -35,18 +35,18 @@ export class MapMemory {
     })
   }
 
-  seen({ records }: Stored, key: string): CausalContext | undefined {
-    return this.#contexts.get(records, key)
+  seen({ storageId }: Stored, key: string): CausalContext | undefined {
+    return this.#contexts.get(storageId, key)
   }
 
   /** Records the context of a finished write. */
-  see({ records }: Stored, key: string, context: CausalContext): void {
-    this.#contexts.set(records, key, context)
+  see({ storageId }: Stored, key: string, context: CausalContext): void {
+    this.#contexts.set(storageId, key, context)
   }
 
   /**
-   * As `see`, for one key of many that a quorum has. A full cache takes no further one: a large import would push out the keys in
-   * use, and leave an entry for each of its own to the garbage collector.
+   * As `see`, for one key of many that a quorum has. A full cache takes no further one: a large import would push out
+   * the keys in use, and leave an entry for each of its own to the garbage collector.
    */
   seeIfRoom(keyspace: Stored, key: string, context: CausalContext): void {
     if (this.#contexts.hasRoom || this.seen(keyspace, key) !== undefined) this.see(keyspace, key, context)

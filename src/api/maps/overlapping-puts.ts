@@ -1,10 +1,10 @@
 /**
  * Keeps the overlapping puts of one key in order on their way to the coordinating replica.
  *
- * A map's put replaces all that this replica holds when it arrives. So a late one would undo a later put that went through another
- * replica, and whatever was written on top of that. Overlapping puts therefore go to one replica, whose link keeps their order. When
- * the coordinator comes to prefer another one, further puts wait for those in flight. Only a put that has waited for half of its time gives
- * the replica up.
+ * A map's put replaces all that this replica holds when it arrives. So a late one would undo a later put that went
+ * through another replica, and whatever was written on top of that. Overlapping puts therefore go to one replica, whose
+ * link keeps their order. When the coordinator comes to prefer another one, further puts wait for those in flight. Only
+ * a put that has waited for half of its time gives the replica up.
  */
 import type { Affinity } from '../../core/requests/coordinator-calls.ts'
 import { queueMicrotask } from '../../runtime/system/timers.ts'
@@ -43,7 +43,7 @@ export class OverlappingPuts implements Affinity {
   /** Starts a put that may follow others, now or after them. */
   follow<Out>({ order, key, allowance, isPreferred }: Waiting, put: () => Promise<Out>): Promise<Out> {
     if (this.#release === undefined && this.replica >= 0 && !isPreferred(this.replica)) this.#close(order, key)
-    if (allowance.signal?.aborted === true || !order.holds(key, FOLLOWING)) return this.#send(put)
+    if (allowance.signal?.aborted === true || !order.mustWait(key, FOLLOWING)) return this.#send(put)
     return order.wait(key, FOLLOWING, allowance, (cause) => {
       if (cause === 'overdue') this.replica = -1
       try {

@@ -5,7 +5,7 @@
  * failure may make keys unavailable, and -1 that some already are.
  */
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
-import { Keyspace, type Choice } from '../../core/requests/keyspace.ts'
+import { Keyspace, type LevelQuorum } from '../../core/requests/keyspace.ts'
 import { definitionText, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import type { PreferenceList } from '../../core/model/membership/placement.ts'
@@ -72,7 +72,7 @@ export class MarginGauge {
         margins[asked] = Math.min(margins[asked] ?? Infinity, spare)
       }
       const unconfirmed = definition.mode === 'ap' ? this.#unconfirmed(list) : 0
-      const alsoFor = ({ strict }: Choice): number => (strict ? 0 : unconfirmed)
+      const alsoFor = ({ strict }: LevelQuorum): number => (strict ? 0 : unconfirmed)
       const [read, write] = [keyspace.readChoice(list, undefined), keyspace.writeChoice(list, undefined)]
       least('read', read.quorum.spare(readable | alsoFor(read)))
       if (definition.mode === 'ap' && keyspace.needsLayout(list, undefined))

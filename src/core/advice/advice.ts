@@ -4,7 +4,7 @@ import { inEffect, wantedCopies } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Level } from '../model/quorum/level.ts'
 import type { SampledRead } from '../protocol/sample-message.ts'
-import type { Choice } from '../requests/keyspace.ts'
+import type { LevelQuorum } from '../requests/keyspace.ts'
 import { candidatesFor, type Candidate, type Subject } from './candidates.ts'
 import { estimate, type Estimate } from './estimate.ts'
 import { Traffic, type ProcessSample } from './traffic.ts'
@@ -221,7 +221,7 @@ function hasOnlyStrictLevels({ zone, sample }: ProcessSample, present: Candidate
   ]
   const [reads, writes] = [levelsOf(sample.reads), levelsOf(sample.writes)]
   return keyspace.coveringLists().every((list) => {
-    const isFull = ({ level, quorum }: Choice): boolean =>
+    const isFull = ({ level, quorum }: LevelQuorum): boolean =>
       level === keyspace.writeChoice(list, undefined).level || quorum.required === list.replicas.length
     return (
       reads.every((level) => keyspace.readChoice(list, level).strict) &&

@@ -13,7 +13,7 @@ import type { Random } from '../base/random.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
 import { choose } from '../model/quorum/tally.ts'
-import type { Choice, Keyspace } from '../requests/keyspace.ts'
+import type { LevelQuorum, Keyspace } from '../requests/keyspace.ts'
 import { legMs, type Caller, type KeyTraffic, type Read, type Traffic, type Write } from './traffic.ts'
 
 /** What a sample leaves open. Each replay makes one assumption about both. */
@@ -71,7 +71,7 @@ interface Request {
 }
 
 interface Reading {
-  readonly choice: Choice
+  readonly choice: LevelQuorum
   /** The nearest replica comes first. */
   readonly asked: readonly Request[]
 }
@@ -267,7 +267,7 @@ export class KeyReplay {
   #readingBefore(
     { kind, caller, timing }: Write,
     keyspace: Keyspace,
-    write: Choice,
+    write: LevelQuorum,
     draw: number,
   ): Reading | undefined {
     if (kind === 'put' || (kind === 'set' && (!write.strict || write.containsReadQuorum))) return undefined
@@ -277,7 +277,7 @@ export class KeyReplay {
   }
 
   /** The replica in the caller's process reports the dot before its flush, unless that flush alone ends the write. */
-  #roundOf({ caller, timing }: Write, keyspace: Keyspace, { quorum }: Choice): Round {
+  #roundOf({ caller, timing }: Write, keyspace: Keyspace, { quorum }: LevelQuorum): Round {
     const { first } = timing
     const firstMs = first === undefined ? 0 : legMs(timing, first)
     const isLocal = first !== undefined && this.#memberAt(first) === caller.source.local

@@ -43,7 +43,7 @@ export class Samplers {
   began(call: Call, id: number, now: Now, step: Step): void {
     if (call.kind !== 'get' && call.kind !== 'put') return
     for (const { sampler } of this.#running.values()) {
-      if (sampler.keyspace !== call.keyspace.records) continue
+      if (sampler.keyspace !== call.keyspace.storageId) continue
       if (call.kind === 'get') sampler.read(call, now, step)
       else sampler.write(call, id, now)
     }
@@ -54,12 +54,12 @@ export class Samplers {
     if (!(result instanceof QuorateError) || (call?.kind !== 'get' && call?.kind !== 'put')) return
     if (result.code === 'QUORATE_ABORTED' || result.code === 'QUORATE_CONDITION_FAILED') return
     for (const { sampler } of this.#running.values())
-      if (sampler.keyspace === call.keyspace.records) sampler.failed(call, now)
+      if (sampler.keyspace === call.keyspace.storageId) sampler.failed(call, now)
   }
 
   shared(write: SharedWrite, now: Now): void {
     for (const { sampler } of this.#running.values())
-      if (sampler.keyspace === write.keyspace.records) sampler.shared(write, now)
+      if (sampler.keyspace === write.keyspace.storageId) sampler.shared(write, now)
   }
 
   renamed(ids: { readonly from: number; readonly to: number }): void {

@@ -1,8 +1,9 @@
 /**
  * Asks the members how far they have come in collecting the tombstones of a keyspace, for a backup or a restore.
  *
- * Every replica of a key agrees to the collection of its tombstone, so a read quorum of each key knows of all collections. Further
- * members get a moment to answer, because a restore compares each member's answer with the one that it gave to the backup.
+ * Every replica of a key agrees to the collection of its tombstone, so a read quorum of each key knows of all
+ * collections. Further members get a moment to answer, because a restore compares each member's answer with the one
+ * that it gave to the backup.
  */
 import type { Outcome } from '../base/errors.ts'
 import { NO_MEMBERS, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'

@@ -8,24 +8,25 @@
  * The updates of a key all go to its *orderer*, which refuses those that have not read its latest version. A move hands
  * this task over at the seal:
  *
- * | | so that |
- * | --- | --- |
- * | a replica orders only while its own layout says so | the old orderer has stopped once it knows of the seal |
- * | until the switch, the read of an update waits for the old orderer too. Its request tells of the seal | the update sees all that was ordered there |
- * | an update is sent only if the orderer is the one from before its read | it relies on no read that did not wait |
- * | the new orderer catches up from the old one before the switch (recovery/range-catch-up.ts) | later updates need not ask |
+ * - A replica orders only while its own layout says so. So the old orderer has stopped once it knows of the seal.
+ * - Until the switch, the read of an update waits for the old orderer too, and its request tells of the seal. So the
+ *   update sees all that was ordered there.
+ * - An update is sent only if the orderer is the one from before its read. So it relies on no read that did not wait.
+ * - The new orderer catches up from the old one before the switch (recovery/range-catch-up.ts). So later updates need
+ *   not ask.
  *
- * If the orderer cannot be reached, or its disk stalls, the next replica stands in. An orderly stop and a start hand the task over
- * (offers/orderer-handover.ts). After a crash or in a partition, two updates can become siblings.
+ * If the orderer cannot be reached, or its disk stalls, the next replica stands in. An orderly stop, a start and a
+ * stall hand the task over (offers/orderer-handover.ts). After a crash or in a partition, two updates can become
+ * siblings.
  *
- * An update at a local level must not wait for another zone, so it goes to the first replica in its own. That replica checks
- * the condition as one that stands in does, and a move hands nothing over.
+ * An update at a local level must not wait for another zone, so it goes to the first replica in its own. That replica
+ * checks the condition as one that stands in does, and a move hands nothing over.
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { dependsOnOwnZone } from '../model/quorum/level.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
 import type { View } from '../peers/peers.ts'
-import type { Choice } from '../requests/keyspace.ts'
+import type { LevelQuorum } from '../requests/keyspace.ts'
 
 /** What narrows the choice of a coordinating replica. */
 interface Wanted {
@@ -66,14 +67,16 @@ function bestOf(able: number, view: View, quorum: Quorum | undefined): number {
   return preferring(preferring(able, quorum?.members ?? able), ~view.slow)
 }
 
-/** Whether an update is ordered in its caller's zone. One whose strict read asks other zones keeps the common orderer. */
-export function staysInZone({ read, write }: { readonly read: Choice; readonly write: Choice }): boolean {
+/**
+ * Whether an update is ordered in its caller's zone. One whose strict read asks other zones keeps the common orderer.
+ */
+export function staysInZone({ read, write }: { readonly read: LevelQuorum; readonly write: LevelQuorum }): boolean {
   return dependsOnOwnZone(write.level) && (dependsOnOwnZone(read.level) || !read.strict)
 }
 
 /**
- * The index of the member that orders the updates of these keys, or those of one zone: the first replica, and during a move the
- * first new one.
+ * The index of the member that orders the updates of these keys, or those of one zone: the first replica, and during a
+ * move the first new one.
  */
 export function ordererOf(list: PreferenceList, zone?: string): number {
   const { replicas, zones } = list.joint?.[1] ?? list
@@ -81,8 +84,8 @@ export function ordererOf(list: PreferenceList, zone?: string): number {
 }
 
 /**
- * The position of the coordinating replica for a write that replaces the current version: the orderer, or else the first
- * reachable one. Coordinators that reach the same replicas choose the same one.
+ * The position of the coordinating replica for a write that replaces the current version: the orderer, or else the
+ * first reachable one. Coordinators that reach the same replicas choose the same one.
  */
 export function commonCoordinating(list: PreferenceList, view: View, { refused, zone }: Wanted = ANY_REPLICA): number {
   const able = ableOf(list, view, refused)

@@ -9,20 +9,22 @@
  *
  * The rank of the copy decides whether it can undo an update that has read the first one:
  *
- * | the first copy has ranked highest | so | the second copy |
- * | --- | --- | --- |
- * | at a write quorum | no acknowledged write from before ranks above it, and an update may have read it | has the same rank, and replaces only what ranks lower |
- * | at no write quorum | a write from before may rank above it, by a clock that is ahead. No update has read it, since an update reads again unless its value ranks highest at a write quorum | ranks above all that was reported |
+ * - If the first copy has ranked highest at a write quorum, no acknowledged write from before ranks above it, and an
+ *   update may have read it. The second copy then has the same rank, and replaces only what ranks lower.
+ * - Otherwise a write from before may rank above it, by a clock that is ahead. No update has read it, since an update
+ *   reads again unless its value ranks highest at a write quorum. The second copy then ranks above all that was
+ *   reported.
  *
- * The put waits for further replicas while their answers can change which row holds (put.ts). One that is silent or
- * recovering, or has only a hint stored for it, counts for the second row. A read of siblings can find the first copy in
- * either case, and a put that follows it becomes a sibling of the second. With `lww` the second write has a later
+ * The put waits for further replicas while their answers can change which case applies (put.ts). One that is silent or
+ * recovering, or has only a hint stored for it, counts for the second case. A read of siblings can find the first copy
+ * in either case, and a put that follows it becomes a sibling of the second. With `lww` the second write has a later
  * timestamp, after the first lost to a fast clock.
  *
- * The map reads first if a write quorum contains no read quorum (w < r). If no read quorum answers, the write goes on above
- * what the other replicas hold (preceding-read.ts), and is not strict. The map also reads after a write to recovering
- * replicas, which cannot report their versions. A sloppy quorum contains no read quorum, so a second write after one asks
- * again, and a third may follow. Writes at levels that need not intersect reads guarantee nothing, and take one round trip.
+ * The map reads first if a write quorum contains no read quorum (w < r). If no read quorum answers, the write goes on
+ * above what the other replicas hold (preceding-read.ts), and is not strict. The map also reads after a write to
+ * recovering replicas, which cannot report their versions. A sloppy quorum contains no read quorum, so a second write
+ * after one asks again, and a third may follow. Writes at levels that need not intersect reads guarantee nothing, and
+ * take one round trip.
  */
 import { EMPTY_CONTEXT, joinContexts, type CausalContext } from '../model/records/causal-context.ts'
 import { contextOf, versionsOf } from '../model/records/merge.ts'
@@ -31,8 +33,8 @@ import { readLevelOf, type Level } from '../model/quorum/level.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { GetResult } from './get.ts'
 import type { GetCall } from '../requests/coordinator-calls.ts'
-import type { Choice } from '../requests/keyspace.ts'
-import type { PutResult } from './put.ts'
+import type { LevelQuorum } from '../requests/keyspace.ts'
+import type { PutResult } from './put-plan.ts'
 
 /** The next call to the coordinator, or the result. */
 export type OverwriteStep =
@@ -47,7 +49,7 @@ export type OverwriteStep =
 
 export interface OverwritePlan {
   /** The guarantees of the write quorum. */
-  readonly write: Pick<Choice, 'strict' | 'containsReadQuorum'>
+  readonly write: Pick<LevelQuorum, 'strict' | 'containsReadQuorum'>
   /** The level that the call or its handle names. */
   readonly level?: Level | undefined
   /** The option of the handle. It has no effect on a write quorum that contains a read quorum. */
@@ -66,7 +68,10 @@ export class Overwrite {
   #placement: RequiredRank | undefined
   /** Whether a read quorum has reported what it holds, so that the next write misses nothing. */
   #isInformed = false
-  /** Whether the put replaces what is held only on account of an overlapping write. All that the replicas report is then concurrent. */
+  /**
+   * Whether the put replaces what is held only on account of an overlapping write. All that the replicas report is then
+   * concurrent.
+   */
   #ignoresReports = false
 
   constructor(plan: OverwritePlan) {
@@ -93,7 +98,10 @@ export class Overwrite {
     return (this.#readFirst ?? (write.strict && !write.containsReadQuorum)) ? { kind: 'get' } : this.#put('held')
   }
 
-  /** Takes the result of the preceding read. If the write `overlaps` an earlier one of its process, the read may have missed that. */
+  /**
+   * Takes the result of the preceding read. If the write `overlaps` an earlier one of its process, the read may have
+   * missed that.
+   */
   got(
     { record, isPartial = false }: Pick<GetResult, 'record' | 'isPartial'>,
     { overlaps }: { readonly overlaps: boolean } = { overlaps: false },

@@ -1,8 +1,9 @@
 /**
  * The read before a write that has to succeed with its write quorum alone (overwrite.ts).
  *
- * It is an ordinary read while a read quorum answers. Otherwise it returns the merged records of the replicas that do answer,
- * and says that the result is partial. Its deadline has the same effect, so the caller gives it a part of the write's time.
+ * It is an ordinary read while a read quorum answers. Otherwise it returns the merged records of the replicas that do
+ * answer, and says that the result is partial. Its deadline has the same effect, so the caller gives it a part of the
+ * write's time.
  */
 import { QuorateError } from '../base/errors.ts'
 import { covers } from '../model/records/causal-context.ts'

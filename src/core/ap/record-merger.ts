@@ -28,8 +28,8 @@ import { DISTRUST_TEXT } from '../recovery/standing.ts'
 
 export interface Mergeable extends RecordWrite, Partial<Pick<Write, 'owner' | 'repairs' | 'id'>> {
   /**
-   * True if this replica takes the record over from one that has stored it. It is then accepted with any timestamp, or a single
-   * wrong clock would hold up every move.
+   * True if this replica takes the record over from one that has stored it. It is then accepted with any timestamp, or
+   * a single wrong clock would hold up every move.
    */
   readonly isHandedOver?: boolean
 }

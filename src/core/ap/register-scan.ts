@@ -1,19 +1,22 @@
 /**
  * One page of the keys of a CP keyspace, without the registers that were deleted on every replica at one instant.
  *
- * A replica cannot tell a chosen delete from one that has failed and will be discarded. So it is not enough that a read quorum has a
- * key as deleted, nor that each replica has at some time: they may have held different failed deletes in turn. All replicas take
- * three steps, each after all have finished the one before:
+ * A replica cannot tell a chosen delete from one that has failed and will be discarded. So it is not enough that a read
+ * quorum has a key as deleted, nor that each replica has at some time: they may have held different failed deletes in
+ * turn. All replicas take three steps, each after all have finished the one before:
  *
  * 1. A replica tells its position in its log of changes.
- * 2. It lists the keys that have a value or an open round. Expired values are listed too, since only a round can end them.
+ * 2. It lists the keys that have a value or an open round. Expired values are listed too, since only a round can end
+ *    them.
  * 3. It names the keys that have changed since its position.
  *
- * The page has each key that any replica lists or names, and the caller reads them all. No replica had a value for any other key
- * between the first two steps. A proposal that was under way then cannot bring an earlier value back: the acceptors of its phase 1
- * have accepted a later delete, and every further phase 1 meets one of them. That needs read quorums that intersect each other.
+ * The page has each key that any replica lists or names, and the caller reads them all. No replica had a value for any
+ * other key between the first two steps. A proposal that was under way then cannot bring an earlier value back: the
+ * acceptors of its phase 1 have accepted a later delete, and every further phase 1 meets one of them. That needs read
+ * quorums that intersect each other.
  *
- * This scan is a shortcut. If a replica is missing or late, the page ends where it began, and the caller takes one of scan.ts.
+ * This scan is a shortcut. If a replica is missing or late, the page ends where it began, and the caller takes one of
+ * scan.ts.
  */
 import { compareKeys } from '../base/key-order.ts'
 import { isIn, NO_MEMBERS, setOf } from '../model/membership/member-set.ts'
@@ -25,7 +28,10 @@ import { CHANGED_KEYS_MAX } from '../watch/watched-keyspaces.ts'
 import { CoveringScan, type ScanPlan } from './covering-scan.ts'
 import { mergePages, type Page, type ScanResult } from './scan.ts'
 
-/** A replica that has yet to learn where its deleted keys lie reads for 20 ms, and then finishes the part that it has begun. */
+/**
+ * A replica that has yet to learn where its deleted keys lie reads for 20 ms, and then finishes the part that it has
+ * begun.
+ */
 const LISTING_MS = 50
 /** By this wall clock no value has expired. */
 const BEFORE_ANY_EXPIRY = 0

@@ -4,7 +4,8 @@
  * So a restore is a merge: later writes stay, and it is idempotent. If the coordinator stops half-way, read repair or
  * anti-entropy spreads the record from the replicas that have it.
  *
- * A key whose tombstone was collected looks like one that was lost. The caller decides which it is (api/backup/absent-keys.ts).
+ * A key whose tombstone was collected looks like one that was lost. The caller decides which it is
+ * (api/backup/absent-keys.ts).
  */
 import type { Outcome } from '../base/errors.ts'
 import { hasDot } from '../model/records/causal-context.ts'

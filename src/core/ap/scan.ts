@@ -48,7 +48,10 @@ export class ScanOperation extends CoveringScan {
   }
 }
 
-/** @internal Merges the pages of members up to the end of the shortest one, which all cover. The next call returns the rest. */
+/**
+ * @internal Merges the pages of members up to the end of the shortest one, which all cover. The next call returns the
+ * rest.
+ */
 export function mergePages(pages: readonly Page[], { keyspace, limit }: ScanPlan): ScanResult {
   let bound: string | undefined
   for (const { through } of pages)

@@ -67,7 +67,9 @@ export class Hedging {
     operation.hedgeAtMs = Math.max(hedgeAtMs(operation, this.#peers, nowMs), 2 * nowMs - askedAtMs)
   }
 
-  /** A large answer takes its time, and a second one would probably share the same line. It gets half of the timeout. */
+  /**
+   * A large answer takes its time, and a second one would probably share the same line. It gets half of the timeout.
+   */
   #mayBeArriving({ kind, list, sentAtMs, startedAtMs, timeoutMs }: Operation, nowMs: number): boolean {
     if (!READS.has(kind) || nowMs - startedAtMs >= (timeoutMs < Infinity ? timeoutMs : this.#timeoutMs) / 2)
       return false
@@ -76,8 +78,8 @@ export class Hedging {
   }
 
   /**
-   * Calls queue on the links to a majority of the replicas, and on each link that a get waits for. A hedge would fetch the value
-   * again through those queues, and so keep them full after the line has recovered.
+   * Calls queue on the links to a majority of the replicas, and on each link that a get waits for. A hedge would fetch
+   * the value again through those queues, and so keep them full after the line has recovered.
    */
   #isLineFull({ kind, list: { replicas }, sentAtMs }: Operation): boolean {
     if (kind !== 'get') return false

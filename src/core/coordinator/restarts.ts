@@ -102,7 +102,7 @@ export class Restarts {
     const owed = new Set(ended.flatMap(keyspacesOf))
     for (const operation of inFlight.all()) {
       const { call } = operation
-      const isAffected = (call?.kind === 'get' || call?.kind === 'scan') && owed.has(call.keyspace.records)
+      const isAffected = (call?.kind === 'get' || call?.kind === 'scan') && owed.has(call.keyspace.storageId)
       if (isAffected && inFlight.has(operation)) this.#restart(operation, now, step)
     }
   }

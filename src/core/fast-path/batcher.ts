@@ -1,13 +1,14 @@
 /**
- * The coordinator's fast path: groups the calls of one turn into batches, and passes answers to them.
+ * The coordinator's fast path: groups the calls of one iteration of the event loop into batches, and passes answers to
+ * them.
  *
  * A process that makes many calls would spend most of its time on per-call bookkeeping. In a batch a call is one small
- * object, and it shares its route, its messages and most answers with the others. `getMany`, `setMany`, imports and restores need nothing
- * else, since they begin their calls together.
+ * object, and it shares its route, its messages and most answers with the others. `getMany`, `setMany`, imports and
+ * restores need nothing else, since they begin their calls together.
  *
- * As soon as anything is out of the ordinary for a call (a refusal, a newer write, differing copies, a lost link, an overdue
- * answer), an operation such as `Put` or `Get` takes over. Both paths have the same results, and the requests for one key
- * leave in the order of the calls.
+ * As soon as anything is out of the ordinary for a call (a refusal, a newer write, differing copies, a lost link, an
+ * overdue answer), an operation such as `PutOperation` or `Get` takes over. Both paths have the same results, and the
+ * requests for one key leave in the order of the calls.
  */
 import { ordererOf } from '../ap/coordinating-replica.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
@@ -33,8 +34,9 @@ const NUMBERS = Math.floor((HANDOFF_IDS - BATCH_IDS) / STRIDE)
 /** Each call may have to be compared with all open batches. */
 const OPEN_MAX = 32
 /**
- * The map of batches is replaced after so many, and that of lanes in each turn. A table that a `Map` has discarded keeps its
- * entries and points to the next table. So in a map that lives long, every batch and route would survive until a full collection.
+ * The map of batches is replaced after so many, and that of lanes with each flush. A table that a `Map` has discarded
+ * keeps its entries and points to the next table. So in a map that lives long, every batch and route would survive
+ * until a full collection.
  */
 const MAP_BATCHES = 64
 
@@ -51,7 +53,7 @@ export interface BatcherHost extends BatchHost {
   readonly answered: (operation: Operation, answer: SingleAnswer, from: number, now: Now, step: Step) => void
 }
 
-/** A route of this turn, and the open batch of its calls. */
+/** A route since the last flush, and the open batch of its calls. */
 interface Lane {
   readonly route: Route
   batch: Batch | undefined
@@ -63,8 +65,8 @@ export class Batcher {
   /** By number. */
   #batches = new Map<number, Batch>()
   /**
-   * The ids of operations that have taken over, by the id of the call. The tables that a `Map` discards keep their entries, so
-   * operations in it would live until a full collection.
+   * The ids of operations that have taken over, by the id of the call. The tables that a `Map` discards keep their
+   * entries, so operations in it would live until a full collection.
    */
   readonly #operations = new Map<number, number>()
   /** By the replicas of a preference list. */
@@ -91,13 +93,13 @@ export class Batcher {
   /**
    * Adds a call to a batch, and returns its id. Returns 0 if it needs an operation: then nothing has happened.
    *
-   * @param held the operation that was made for the call while it waited for its turn
+   * @param queued the operation that was made for the call while it waited to be admitted
    */
-  begin(call: Call, now: Now, step: Step, held?: Operation): number {
+  begin(call: Call, now: Now, step: Step, queued?: Operation): number {
     if (!this.#takes(call, now)) return 0
     const list = call.keyspace.listOf(call.key)
     const lane = this.#laneOf(call, list, now)
-    if (lane === undefined || (held !== undefined && held.list.replicas !== lane.route.list.replicas)) return 0
+    if (lane === undefined || (queued !== undefined && queued.list.replicas !== lane.route.list.replicas)) return 0
     const { route } = lane
     if (call.kind === 'put' && call.affinity !== undefined && route.first >= 0) {
       const { affinity } = call
@@ -117,7 +119,7 @@ export class Batcher {
     const { batch } = lane
     const id = batch.id + batch.calls.length
     batch.joins(list.partition)
-    batch.add(call, route, held, now, step)
+    batch.add(call, route, queued, now, step)
     if (batch.calls.length === BATCH_KEYS_MAX || batch.isLarge) this.#seal(now, step)
     return id
   }

@@ -1,6 +1,6 @@
 /**
- * The fast path of gets: one replica sends the record, at most one other sends the same digest, and nothing needs repair.
- * The replica in this process is read at once, without a message.
+ * The fast path of gets: one replica sends the record, at most one other sends the same digest, and nothing needs
+ * repair. The replica in this process is read at once, without a message.
  */
 import { Get, type GetResult } from '../ap/get.ts'
 import { covers } from '../model/records/causal-context.ts'
@@ -9,7 +9,7 @@ import type { StoredRecord } from '../model/records/record.ts'
 import type { Repair } from '../model/options/options.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { GetCall } from '../requests/coordinator-calls.ts'
-import type { Choice } from '../requests/keyspace.ts'
+import type { LevelQuorum } from '../requests/keyspace.ts'
 import type { Operation } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
 import { Batch, deadlineOf, timesOf, type BatchAnswer, type Pending } from './batch.ts'
@@ -32,12 +32,12 @@ export class PendingGet implements Pending, GetResult {
   record: StoredRecord | undefined = undefined
   digest: number = LOCAL
 
-  constructor(call: GetCall, route: Route, held: Operation | undefined, now: Now) {
+  constructor(call: GetCall, route: Route, queued: Operation | undefined, now: Now) {
     this.call = call
     this.key = call.key
     this.route = route
-    this.startedAtMs = held?.startedAtMs ?? now.monoMs
-    this.deadlineMs = deadlineOf(call, held, now)
+    this.startedAtMs = queued?.startedAtMs ?? now.monoMs
+    this.deadlineMs = deadlineOf(call, queued, now)
   }
 }
 
@@ -45,9 +45,9 @@ export class GetBatch extends Batch<PendingGet> {
   /** Whether the replica in this process has to be asked with a message. */
   #asksLocal = false
 
-  override add(call: GetCall, route: Route, held: Operation | undefined, now: Now, step: Step): void {
+  override add(call: GetCall, route: Route, queued: Operation | undefined, now: Now, step: Step): void {
     const { peers, readLocal } = this.host
-    const pending = new PendingGet(call, route, held, now)
+    const pending = new PendingGet(call, route, queued, now)
     this.push(pending)
     const position = route.view.local
     if (position < 0 || !(route.asked & (1 << position))) return
@@ -121,13 +121,13 @@ export class GetBatch extends Batch<PendingGet> {
       keyspace: route.keyspace,
       key,
       list: route.list,
-      read: route.need as Choice,
+      read: route.need as LevelQuorum,
       mayStayUnsettled: call.mayStayUnsettled,
       repair: repairOf(call, route),
       preferred: 0,
       atLeast: call.atLeast,
       exposedIn: call.exposedIn,
-      asksBeside: call.viaCoordinatingReplica,
+      precedesWrite: call.viaCoordinatingReplica,
       times: timesOf(pending),
     })
     get.asked = route.asked
@@ -141,5 +141,5 @@ function digestIn({ digest, record }: PendingGet): number {
 }
 
 function repairOf({ repair, keyspace }: GetCall, { need }: Route): Repair {
-  return repair ?? keyspace.repairFor(need as Choice)
+  return repair ?? keyspace.repairFor(need as LevelQuorum)
 }

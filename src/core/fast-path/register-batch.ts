@@ -1,6 +1,6 @@
 /**
- * The fast path of linearizable reads: two acceptors have accepted the same proposal and promised no other, so its state is
- * chosen and no change is under way. registers/register-read.ts says why that is enough.
+ * The fast path of linearizable reads: two acceptors have accepted the same proposal and promised no other, so its
+ * state is chosen and no change is under way. registers/register-read.ts says why that is enough.
  */
 import { compareBallots, higherBallot, isSameBallot, NO_BALLOT } from '../base/ballot.ts'
 import type { RecoveryEpochs } from '../model/membership/recovery-epochs.ts'
@@ -31,12 +31,12 @@ export class PendingRegisterRead implements Pending, RegisterResult {
   /** As in `RegisterReadPlan`. */
   pauseFraction = 0
 
-  constructor(call: RegisterReadCall, route: Route, held: Operation | undefined, now: Now) {
+  constructor(call: RegisterReadCall, route: Route, queued: Operation | undefined, now: Now) {
     this.call = call
     this.key = call.key
     this.route = route
-    this.startedAtMs = held?.startedAtMs ?? now.monoMs
-    this.deadlineMs = deadlineOf(call, held, now)
+    this.startedAtMs = queued?.startedAtMs ?? now.monoMs
+    this.deadlineMs = deadlineOf(call, queued, now)
   }
 
   get value(): Uint8Array | null {
@@ -56,8 +56,8 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
   /** The recovery epochs under which the acceptors are asked. */
   readonly #recoveryEpochs: RecoveryEpochs = this.route.view.recoveryEpochs
 
-  override add(call: RegisterReadCall, route: Route, held: Operation | undefined, now: Now): void {
-    const pending = new PendingRegisterRead(call, route, held, now)
+  override add(call: RegisterReadCall, route: Route, queued: Operation | undefined, now: Now): void {
+    const pending = new PendingRegisterRead(call, route, queued, now)
     pending.pauseFraction = this.host.random.fraction()
     this.push(pending)
   }
@@ -117,7 +117,10 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
     return read
   }
 
-  /** The state that both acceptors have accepted, if they have promised nothing above it but an unused reservation of this process. */
+  /**
+   * The state that both acceptors have accepted, if they have promised nothing above it but an unused reservation of
+   * this process.
+   */
   #chosenState(
     { key, route }: PendingRegisterRead,
     one: ReadRegisterOk,

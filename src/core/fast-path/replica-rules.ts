@@ -1,8 +1,9 @@
 /**
  * When a replica may serve requests on its fast path, where nothing but the record of the key is checked.
  *
- * The host asks once for a batch, serves its entries on the bytes of the frame, and reports each write with `Changes.wroteInPlace`.
- * It passes all other requests to `Replica.receive`, with the same results. What these methods return is valid until the replica's next input.
+ * The host asks once for a batch, serves its entries on the bytes of the frame, and reports each write with
+ * `Changes.wroteInPlace`. It passes all other requests to `Replica.receive`, with the same results. What these methods
+ * return is valid until the replica's next input.
  */
 import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts'
 import type { Ballot } from '../base/ballot.ts'
@@ -57,8 +58,8 @@ export class FastPathRules {
   }
 
   /**
-   * The highest timestamp of an `lww` write that the fast path may store over an older value. -1 if all writes of the keyspace
-   * need the general path.
+   * The highest timestamp of an `lww` write that the fast path may store over an older value. -1 if all writes of the
+   * keyspace need the general path.
    *
    * @param asOf as in the write; `undefined` within the process
    */
@@ -77,7 +78,9 @@ export class FastPathRules {
     return this.#stores(keyspace, asOf, now) && this.reads(keyspace, now) === 'siblings'
   }
 
-  /** The counter above which the fast path may assign dots to such writes. -1 if only the general path may assign them. */
+  /**
+   * The counter above which the fast path may assign dots to such writes. -1 if only the general path may assign them.
+   */
   assignsAbove(keyspace: number, now: Now): number {
     const { keyspaces, dotAssigner } = this.#parts
     const definition = keyspaces.definitionOf(keyspace)
@@ -91,13 +94,16 @@ export class FastPathRules {
   assignsIn(keyspace: number, partition: number, replaces: Replaces | undefined): boolean {
     const { keyspaces, dots, placements, index } = this.#parts
     if (dots.away.size > 0 && dots.away.get(keyspace)?.has(partition) === true) return false
-    if (replaces === 'ordered' && this.#parts.dotAssigner.turns.hasTurns(keyspace)) return false
+    if (replaces === 'ordered' && this.#parts.dotAssigner.priority.isContended(keyspace)) return false
     if (replaces === 'ordered' && !this.#parts.replica.offers.ordering.isOrdering) return false
     const definition = replaces === 'ordered' ? keyspaces.definitionOf(keyspace) : undefined
     return definition === undefined || ordererOf(placements.of(definition).listAt(partition)) === index
   }
 
-  /** The timestamp in the rank of an absent key. The first write of a key needs the general path if it would not rank above that. */
+  /**
+   * The timestamp in the rank of an absent key. The first write of a key needs the general path if it would not rank
+   * above that.
+   */
   absentAt(keyspace: number): number {
     return rankOfAbsent(this.#parts.history.newestIn(keyspace)).at
   }
@@ -113,8 +119,8 @@ export class FastPathRules {
   }
 
   /**
-   * The lowest ballot counter from which the fast path may answer a register read with the accepted state. -1 if it may not.
-   * Applies to reads that name the recovery epochs of this replica (`Replica.recoveryEpochs`).
+   * The lowest ballot counter from which the fast path may answer a register read with the accepted state. -1 if it may
+   * not. Applies to reads that name the recovery epochs of this replica (`Replica.recoveryEpochs`).
    */
   registerReadsFrom(keyspace: number, now: Now): number {
     const definition = this.#votesIn(keyspace, now)
@@ -123,8 +129,8 @@ export class FastPathRules {
   }
 
   /**
-   * The ballots with which an `amend` under the same recovery epochs is accepted, if it replaces one value by another and
-   * its register has promised no higher ballot. `undefined` if the keyspace needs more checks.
+   * The ballots with which an `amend` under the same recovery epochs is accepted, if it replaces one value by another
+   * and its register has promised no higher ballot. `undefined` if the keyspace needs more checks.
    */
   amendsWithin(keyspace: number, now: Now): { readonly floor: Ballot; readonly counterMax: number } | undefined {
     const { voter, acceptorRecovery } = this.#parts

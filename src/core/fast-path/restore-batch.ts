@@ -1,13 +1,13 @@
 /**
- * The fast path of restores: a read quorum has no record of the key, or the saved one, and then a write quorum stores it.
- * ap/restore.ts takes over if anything has to be merged.
+ * The fast path of restores: a read quorum has no record of the key, or the saved one, and then a write quorum stores
+ * it. ap/restore.ts takes over if anything has to be merged.
  */
 import type { GetResult } from '../ap/get.ts'
 import { Restore } from '../ap/restore.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { RestoreCall } from '../requests/coordinator-calls.ts'
-import type { Choice } from '../requests/keyspace.ts'
+import type { LevelQuorum } from '../requests/keyspace.ts'
 import type { Operation } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
 import { deadlineOf, timesOf, type BatchAnswer } from './batch.ts'
@@ -30,20 +30,20 @@ class PendingRestore implements PendingWrite, GetResult {
   holders = 0
   isWriting = false
 
-  constructor(call: RestoreCall, route: Route, held: Operation | undefined, now: Now) {
+  constructor(call: RestoreCall, route: Route, queued: Operation | undefined, now: Now) {
     this.call = call
     this.key = call.key
     this.record = call.record
     this.skipsAbsent = call.skipsAbsent === true
     this.route = route
-    this.startedAtMs = held?.startedAtMs ?? now.monoMs
-    this.deadlineMs = deadlineOf(call, held, now)
+    this.startedAtMs = queued?.startedAtMs ?? now.monoMs
+    this.deadlineMs = deadlineOf(call, queued, now)
   }
 }
 
 export class RestoreBatch extends WriteBatch<PendingRestore> {
-  override add(call: RestoreCall, route: Route, held: Operation | undefined, now: Now): void {
-    this.push(new PendingRestore(call, route, held, now))
+  override add(call: RestoreCall, route: Route, queued: Operation | undefined, now: Now): void {
+    this.push(new PendingRestore(call, route, queued, now))
   }
 
   override send(now: Now, step: Step): void {
@@ -94,7 +94,7 @@ export class RestoreBatch extends WriteBatch<PendingRestore> {
   protected override operationFor(pending: PendingRestore): Restore {
     const { key, record, route, answered, holders } = pending
     const { keyspace, list } = route
-    const plan = { keyspace, key, list, read: route.need as Choice, times: timesOf(pending) }
+    const plan = { keyspace, key, list, read: route.need as LevelQuorum, times: timesOf(pending) }
     const restore = new Restore(plan, record, pending.skipsAbsent)
     for (const replica of route.readers) restore.asked |= 1 << list.replicas.indexOf(replica)
     if (pending.isWriting) {

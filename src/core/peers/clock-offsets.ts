@@ -1,9 +1,9 @@
 /**
  * Compares the wall clocks of the replicas with that of this process.
  *
- * A replica reads its clock at some moment between a ping and the answer, so each reading gives a range for the offset, as in
- * Cristian's algorithm. Only a range that lies wholly on one side of the limit changes the verdict, so neither a slow link nor a
- * pause causes a warning.
+ * A replica reads its clock at some moment between a ping and the answer, so each reading gives a range for the offset,
+ * as in Cristian's algorithm. Only a range that lies wholly on one side of the limit changes the verdict, so neither a
+ * slow link nor a pause causes a warning.
  */
 import type { Now } from '../protocol/step.ts'
 

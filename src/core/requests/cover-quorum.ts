@@ -4,11 +4,11 @@
 import { positionsOf, type PreferenceList } from '../model/membership/placement.ts'
 import type { MemberQuorum, MemberSet } from '../model/membership/member-set.ts'
 import type { Level } from '../model/quorum/level.ts'
-import type { Choice, Keyspace } from './keyspace.ts'
+import type { LevelQuorum, Keyspace } from './keyspace.ts'
 
 export class CoverQuorum implements MemberQuorum {
   readonly text: string
-  readonly #parts: readonly { readonly list: PreferenceList; readonly choice: Choice }[]
+  readonly #parts: readonly { readonly list: PreferenceList; readonly choice: LevelQuorum }[]
 
   /** @param of the preference lists to cover; by default all of the keyspace */
   constructor(

@@ -216,10 +216,10 @@ export abstract class Operation {
   barred(_turn: Turn): void {}
 
   /** A replica has closed the link without reading the outstanding request. `lost` follows. */
-  unread(_position: number, _turn: Turn): void {}
+  onClosedUnread(_position: number, _turn: Turn): void {}
 
   /** A replica with an outstanding request is down: reconnecting has failed. */
-  deserted(_position: number, _turn: Turn): void {}
+  onReplicaDown(_position: number, _turn: Turn): void {}
 
   /** The key's replicas have changed, or one has another incarnation. Earlier answers cannot count with later ones. */
   displaced(turn: Turn): void {
@@ -263,7 +263,7 @@ export abstract class Operation {
    * Whether to send the keyspace's definition to a replica that does not know it, and ask again. Duplicates that were
    * sent before the definition are refused as well, so more than one refusal is allowed.
    */
-  teaches(position: number): boolean {
+  maySendDefinition(position: number): boolean {
     this.#definitionSends ??= new Map()
     const before = this.#definitionSends.get(position) ?? 0
     this.#definitionSends.set(position, before + 1)
@@ -325,7 +325,10 @@ export abstract class Operation {
     this.outOfReach('too few replicas can be reached; nothing was sent', turn)
   }
 
-  /** Lets a read wait or fail that has to be strict, although its replicas may have been replaced (`Keyspace.needsLayout`). */
+  /**
+   * Lets a read wait or fail that has to be strict, although its replicas may have been replaced
+   * (`Keyspace.needsLayout`).
+   */
   protected awaitLayout(turn: Turn): void {
     if (turn.mayLearnLayout) return turn.wait()
     const why =

@@ -22,7 +22,7 @@ import type { KeptGet } from './kept-read.ts'
 import { ReadCache, TURN_READS } from './read-cache.ts'
 import type { System } from '../host-system.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
-import type { WriteBacklog, HeldWrites, WaitingWrites } from './write-backlog.ts'
+import type { WriteBacklog, DeferredWrites, WaitingWrites } from './write-backlog.ts'
 
 import { interrupting, type Engine, type Ticket } from '../engine.ts'
 
@@ -41,8 +41,8 @@ export class CallGate {
   readonly telemetry: Telemetry
   /** The rights of this process, if it is a client with a secret of its own. */
   readonly granted: GrantedRights = new GrantedRights()
-  /** @internal The maps that hold writes back at the moment. */
-  readonly heldWrites: Set<HeldWrites>
+  /** @internal The maps that defer writes at the moment. */
+  readonly deferredWrites: Set<DeferredWrites>
   readonly #engine: Engine
   readonly #coordinator: Coordinator
   readonly #backlog: WriteBacklog
@@ -54,7 +54,7 @@ export class CallGate {
   constructor({ engine, coordinator, backlog, telemetry }: CallGateConfig) {
     this.system = engine.system
     this.telemetry = telemetry
-    this.heldWrites = backlog.held
+    this.deferredWrites = backlog.deferred
     this.#engine = engine
     this.#coordinator = coordinator
     this.#backlog = backlog

@@ -27,7 +27,7 @@ export interface WaitingWrites {
 }
 
 /** Writes that wait for an earlier one of their key (api/maps/folded-writes.ts). Its methods never throw. */
-export interface HeldWrites {
+export interface DeferredWrites {
   /** Starts those that this call must not overtake. */
   precede(call: Call): void
   startAll(): void
@@ -41,7 +41,7 @@ const STEP_WRITES = 16
 const WAITING_MAX = 4_096
 
 export class WriteBacklog {
-  readonly held: Set<HeldWrites> = new Set()
+  readonly deferred: Set<DeferredWrites> = new Set()
   /** Oldest first. */
   readonly #calls = new Set<WaitingWrites>()
   readonly #clockMs: () => number
@@ -55,7 +55,7 @@ export class WriteBacklog {
   }
 
   get calls(): number {
-    return this.#calls.size + this.held.size
+    return this.#calls.size + this.deferred.size
   }
 
   /** The number of writes that are ready. */
@@ -71,7 +71,7 @@ export class WriteBacklog {
   }
 
   add(writes: WaitingWrites): void {
-    for (const held of this.held) held.startAll()
+    for (const deferred of this.deferred) deferred.startAll()
     this.#isNew ||= this.calls === 0
     this.#calls.add(writes)
   }
@@ -79,7 +79,7 @@ export class WriteBacklog {
   /** Starts the writes that this call must not overtake. `room` is the number of further calls that the coordinator takes. */
   precede(call: Call, room: number): void {
     if (call.kind === 'drop' || call.kind === 'alter' || (!this.isStarting && this.size >= room)) this.startAll()
-    for (const held of this.held) held.precede(call)
+    for (const deferred of this.deferred) deferred.precede(call)
     if (!('keyspace' in call)) return
     const { name } = call.keyspace
     if ('key' in call) this.hasten(name, call.key)
@@ -107,7 +107,7 @@ export class WriteBacklog {
 
   /** Starts all that are ready. */
   startAll(): void {
-    for (const held of this.held) held.startAll()
+    for (const deferred of this.deferred) deferred.startAll()
     this.#startWhile(() => true)
   }
 

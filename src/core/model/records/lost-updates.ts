@@ -1,8 +1,8 @@
 /**
  * Finds the updates whose changes a map loses when it takes the sibling with the highest rank (rank.ts).
  *
- * Not every update that loses is lost. One that overlapped a `set` counts as if it had come first, and the `set` had replaced it. The
- * records do not say when calls ended, so writes count as overlapping if their timestamps are close.
+ * Not every update that loses is lost. One that overlapped a `set` counts as if it had come first, and the `set` had
+ * replaced it. The records do not say when calls ended, so writes count as overlapping if their timestamps are close.
  */
 import { wallOf } from './hybrid-time.ts'
 import { highestOf, isOfUpdate, isSameChain, rankOf } from './rank.ts'

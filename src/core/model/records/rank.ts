@@ -1,15 +1,15 @@
 /**
  * The order of a key's versions. A map reads the one with the highest rank.
  *
- * A write ranks by its timestamp. An update ranks directly above the version that it read, so every write that it did not
- * see wins over it. These are the carstamps of Burke, Cheng and Lloyd, "Gryff: Unifying Consensus and Shared Registers"
- * (NSDI 2020).
+ * A write ranks by its timestamp. An update ranks directly above the version that it read, so every write that it did
+ * not see wins over it. These are the carstamps of Burke, Cheng and Lloyd, "Gryff: Unifying Consensus and Shared
+ * Registers" (NSDI 2020).
  *
- * A key without versions ranks above the tombstones that were collected in its keyspace. A copy of one of them can still turn up, and
- * must not hide what was written since.
+ * A key without versions ranks above the tombstones that were collected in its keyspace. A copy of one of them can
+ * still turn up, and must not hide what was written since.
  *
- * A rank that differs from the timestamp is stored behind the author (author.ts), where earlier releases keep it and pass
- * it on. Versions without one rank as they did in those releases.
+ * A rank that differs from the timestamp is stored behind the author (author.ts), where earlier releases keep it and
+ * pass it on. Versions without one rank as they did in those releases.
  */
 import { AUTHOR_LENGTH_MAX, RANK_MARK, withoutRank } from './author.ts'
 import type { Sibling, Version } from './record.ts'
@@ -118,8 +118,9 @@ export function withoutSpentCopies<V extends Version>(versions: readonly V[]): r
 /**
  * The `by` of a write with this placement.
  *
- * Of two concurrent chains of updates, the one that has read strictly at the later time wins: a strict read has seen every update
- * that was acknowledged. The time of any other read says nothing about what it has missed, so such an update counts one step.
+ * Of two concurrent chains of updates, the one that has read strictly at the later time wins: a strict read has seen
+ * every update that was acknowledged. The time of any other read says nothing about what it has missed, so such an
+ * update counts one step.
  */
 export function placed(write: Pick<Version, 'by' | 'at' | 'op'>, placement: RequiredRank): string | undefined {
   const { by = '', at, op } = write
@@ -144,7 +145,9 @@ export function withRank({ by = '', at }: Pick<Version, 'by' | 'at'>, rank: Rank
 /** The largest power of the radix below 2^30. */
 const GROUP = RADIX ** 5
 
-/** `number.toString(RADIX)`, in groups of five digits: V8 is several times slower for numbers beyond its small integers. */
+/**
+ * `number.toString(RADIX)`, in groups of five digits: V8 is several times slower for numbers beyond its small integers.
+ */
 function digitsOf(number: number): string {
   if (number < GROUP) return (number | 0).toString(RADIX)
   const low = number % GROUP

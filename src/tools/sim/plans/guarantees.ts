@@ -6,7 +6,7 @@ import type { Random } from '../../../core/base/random.ts'
 import type { ClusterLayout } from '../../../core/model/membership/layout.ts'
 import { adopt } from '../../../core/model/membership/membership.ts'
 import type { Membership } from '../../../core/model/membership/membership.ts'
-import { Keyspace, type Choice } from '../../../core/requests/keyspace.ts'
+import { Keyspace, type LevelQuorum } from '../../../core/requests/keyspace.ts'
 import type { Receipt } from '../../../core/requests/receipt.ts'
 import type { Level } from '../../../core/model/quorum/level.ts'
 import { majorityOf } from '../../../core/model/quorum/quorum.ts'
@@ -125,7 +125,7 @@ export class RunGuarantees {
 }
 
 /** `undefined` for a level that names replicas which the key has lost to a new member. Reads with it fail. */
-function choiceOf(view: Keyspace, key: string, level: Level | undefined): Choice | undefined {
+function choiceOf(view: Keyspace, key: string, level: Level | undefined): LevelQuorum | undefined {
   try {
     return view.readChoice(view.listOf(key), level)
   } catch (error) {

@@ -14,14 +14,14 @@ function withTurns(
   program: (turns: OpeningOrder, begin: (written: typeof K, timeoutMs?: number) => Promise<number>) => Promise<void>,
 ): Promise<void> {
   return runVirtual({ seed: 1 }, async (world) => {
-    const gate = { heldWrites: new Set(), isCallable: true } as CallGate
+    const gate = { deferredWrites: new Set(), isCallable: true } as CallGate
     const turns = new OpeningOrder(gate, () => new WriteOrder(gate, { inFlightMax: 1 }))
     await program(turns, (written, timeoutMs) =>
       turns.inTurn(written, world.elapsedMs, { timeouts, timeoutMs }, async (atMs) =>
         Math.round(world.elapsedMs - atMs),
       ),
     )
-    expect([turns.isIdle('m'), gate.heldWrites.size]).toEqual([true, 0])
+    expect([turns.isIdle('m'), gate.deferredWrites.size]).toEqual([true, 0])
   })
 }
 

@@ -7,17 +7,17 @@ const change = (effect: string, part: string): WriteKind => ({ group: 'change', 
 
 /** An addition of `x` is under way. */
 function adding(): WriteOrder {
-  const order = new WriteOrder({ heldWrites: new Set(), isCallable: true } as CallGate, { inFlightMax: 10 })
+  const order = new WriteOrder({ deferredWrites: new Set(), isCallable: true } as CallGate, { inFlightMax: 10 })
   order.began('k', change('put', 'x'))
   return order
 }
 
 test.for([change('remove', 'x'), { group: 'clear' }])('%o that has started early: holds the next addition', (early) => {
   const order = adding()
-  expect(order.holds('k', change('put', 'x'))).toBe(false)
+  expect(order.mustWait('k', change('put', 'x'))).toBe(false)
   order.began('k', early)
   order.ended('k', ['x'])
-  expect(order.holds('k', change('put', 'x'))).toBe(true)
+  expect(order.mustWait('k', change('put', 'x'))).toBe(true)
   order.ended('k', early.parts)
   expect(order.isBusy('k')).toBe(false)
 })

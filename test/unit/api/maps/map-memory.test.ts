@@ -5,7 +5,7 @@ import { inOneWorld } from '../../../support/virtual-world.ts'
 
 inOneWorld()
 
-const [ONE, OTHER] = [{ records: 1 }, { records: 2 }]
+const [ONE, OTHER] = [{ storageId: 1 }, { storageId: 2 }]
 const [FIRST, SECOND] = [
   { vector: [1, 1], cloud: [] },
   { vector: [1, 2], cloud: [] },

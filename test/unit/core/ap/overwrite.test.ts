@@ -1,6 +1,6 @@
 /** How many writes a map needs to replace what was acknowledged before. */
 import { expect, test } from 'vitest'
-import type { PutResult } from '../../../../src/core/ap/put.ts'
+import type { PutResult } from '../../../../src/core/ap/put-plan.ts'
 import { Overwrite } from '../../../../src/core/ap/overwrite.ts'
 import { ReplacingChange } from '../../../../src/core/ap/replacing-change.ts'
 import { EMPTY_CONTEXT, withDot } from '../../../../src/core/model/records/causal-context.ts'

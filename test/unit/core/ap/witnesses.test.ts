@@ -1,6 +1,6 @@
 /** Only a replica that holds the key's earlier writes can show that a map's write ranks above them. */
 import { expect, test } from 'vitest'
-import type { PutResult } from '../../../../src/core/ap/put.ts'
+import type { PutResult } from '../../../../src/core/ap/put-plan.ts'
 import { EMPTY_CONTEXT, hasDot } from '../../../../src/core/model/records/causal-context.ts'
 import { deltaOf } from '../../../../src/core/model/records/dotted-record.ts'
 import { HostedCoordinator, membersNamed, sentBy, WALL_MS, type Sent } from '../host.ts'

@@ -1,7 +1,7 @@
 /** What each level promises in a keyspace: strict and settling reads and writes, against trying every set. */
 import { describe, expect, test } from 'vitest'
 import { definitionFingerprint } from '../../../../src/core/model/options/keyspace-definition.ts'
-import { Keyspace, type Choice } from '../../../../src/core/requests/keyspace.ts'
+import { Keyspace, type LevelQuorum } from '../../../../src/core/requests/keyspace.ts'
 import { resolveKeyspace, type KeyspaceOptions, type Repair } from '../../../../src/core/model/options/options.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import { positionHash } from '../../../../src/core/model/hash-tree/hash-tree.ts'
@@ -74,7 +74,7 @@ test('choices: the sets that a level means, for the zones of each list', () => {
 test('choices: are made once for each level and each arrangement of zones', () => {
   const subject = keyspace({ n: 3 })
   const [one, other] = subject.lists()
-  const made = new Set<Choice>()
+  const made = new Set<LevelQuorum>()
   for (const list of subject.lists()) made.add(subject.readChoice(list, undefined))
   expect(made.size).toBe(1)
   expect(subject.readChoice(one as never, 'quorum')).toBe(subject.readChoice(other as never, 2))

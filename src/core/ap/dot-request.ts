@@ -1,0 +1,362 @@
+/**
+ * The first phase of a write with siblings: it asks one replica of the key, the coordinating replica, for its dot.
+ *
+ * A *dot* is the pair of a replica and a counter that names a version (records/dotted-record.ts). A write must never
+ * get two, or a retry would be a second sibling. So a request cannot be taken back: once a replica may have received
+ * it, only that replica is asked, and the write is in doubt for as long as it is silent. Another replica is chosen only
+ * if the first has certainly not assigned a dot. The replica's side is dot-assigner.ts.
+ */
+import { isSameDot, type Dot } from '../model/records/dotted-record.ts'
+import type { DottedRecord, StoredRecord } from '../model/records/record.ts'
+import type { Names, View } from '../peers/peers.ts'
+import type { Assigned, Boot, Replaces } from '../protocol/message.ts'
+import type { RefusalCode } from '../protocol/refusal.ts'
+import { UNFLUSHED } from '../requests/operation-name.ts'
+import type { Failure, Operation } from '../requests/operation.ts'
+import type { Turn } from '../requests/turn.ts'
+import { chooseCoordinating, commonCoordinating, ordererOf, positionOf } from './coordinating-replica.ts'
+import { hasLargeValue, type PutPlan } from './put-plan.ts'
+
+/** The share of its timeout that an update waits for a link to its orderer. */
+const ORDERER_LINK_SHARE = 1 / 4
+
+/** The write that needs the dot. */
+export interface Write extends Operation {
+  readonly plan: PutPlan
+  /** Requests are about to go to these positions. */
+  willAsk(positions: number): void
+}
+
+/** The request that a batch has sent for a write (fast-path/put-batch.ts). */
+export interface BatchedRequest {
+  readonly position: number
+  readonly boot: Boot
+  readonly askedAtMs: number
+  /** Whether the replica is in this process, and so may report the dot before it is on disk. */
+  readonly isLocal: boolean
+}
+
+export class DotRequest {
+  readonly #write: Write
+  /** Whether all earlier attempts of a retry were this same call, which the coordinator has restarted. */
+  readonly #isRenewed: boolean
+  /** The replica that was asked last: its position or -1, and the process that the request names. */
+  #position = -1
+  #boot: Boot | undefined
+  /** The incarnation of the only replica that may assign the dot; 0 while any may. */
+  #incarnation: number
+  /** How many times that replica was asked, and when first. */
+  #asks = 0
+  #askedAtMs = Infinity
+  #isLocalBatch = false
+  /** Whether a link to it broke meanwhile, so that it may have assigned the dot and the answer was lost. */
+  #mayBeUnanswered = false
+  /**
+   * Whether the other replicas are asked if they hold the write, since its coordinating replica no longer has the key.
+   */
+  #isSearching = false
+  /** Whether the orderer has refused an update in a way that holds for all its attempts. */
+  #hasFailedCondition = false
+
+  constructor(write: Write, { isRenewed }: { readonly isRenewed: boolean }) {
+    this.#write = write
+    this.#isRenewed = isRenewed
+    this.#incarnation = write.plan.coordinatingIncarnation ?? 0
+  }
+
+  resume({ position, boot, askedAtMs, isLocal }: BatchedRequest): void {
+    this.#position = position
+    this.#boot = boot
+    this.#incarnation = boot.incarnation
+    this.#asks = 1
+    this.#askedAtMs = askedAtMs
+    this.#isLocalBatch = isLocal
+  }
+
+  get position(): number {
+    return this.#position
+  }
+
+  get incarnation(): number {
+    return this.#incarnation
+  }
+
+  get askedAtMs(): number {
+    return this.#askedAtMs
+  }
+
+  /** Whether the caller has passed the identity of an earlier attempt. */
+  get isRetry(): boolean {
+    return this.#write.plan.coordinatingIncarnation !== undefined
+  }
+
+  /** Whether an earlier attempt of the caller can have had an effect. */
+  get followsAttemptInDoubt(): boolean {
+    return this.isRetry && !this.#hasFailedCondition
+  }
+
+  /** Whether a request over an earlier link, or from an earlier attempt, can have got the dot. */
+  get followsLostRequest(): boolean {
+    return this.isRetry || this.#mayBeUnanswered
+  }
+
+  /** Whether the replica in this process has yet to serve the batch. It will report the dot before its flush. */
+  get isInLocalQueue(): boolean {
+    return this.#isLocalBatch && (this.#write.tookMs[this.#position] as number) < 0
+  }
+
+  /** Whether an update has read under another orderer than the present one, and so has to read again. */
+  get hasOtherOrderer(): boolean {
+    const { orderer, ordererZone, list } = this.#write.plan
+    return orderer !== undefined && orderer !== ordererOf(list, ordererZone) && !this.isRetry
+  }
+
+  /**
+   * The time until which an update waits for its orderer before it sends anything. It is past if there is no reason to
+   * wait.
+   */
+  waitsUntilMs(turn: Turn): number {
+    const { startedAtMs, timeoutMs } = this.#write
+    const linkDueAtMs = startedAtMs + ORDERER_LINK_SHARE * timeoutMs
+    return turn.monoMs < linkDueAtMs && this.#isConnecting(turn) ? linkDueAtMs : this.#silentUntilMs(turn)
+  }
+
+  /** The failure of an update whose time has run out while its orderer was silent. */
+  failureOfSilence(turn: Turn): Failure | undefined {
+    if (this.#silentUntilMs(turn) <= turn.monoMs) return undefined
+    const silence = this.#silenceOf(this.#choose(turn), turn.view.names)
+    return { code: 'QUORATE_TIMEOUT', why: `${silence} within ${this.#write.timeoutMs} ms; nothing was sent` }
+  }
+
+  waitingFor(names: Names): string {
+    return this.#silenceOf(this.#position, names)
+  }
+
+  /** Asks the coordinating replica. If one was asked before and cannot be reached now, the write waits for it. */
+  send(turn: Turn): void {
+    const write = this.#write
+    const { view } = turn
+    const { list } = write.plan
+    const position = this.#incarnation === 0 ? this.#choose(turn) : positionOf(this.#incarnation, list, view)
+    const boot = position < 0 ? undefined : view.boots[list.replicas[position] as number]
+    if (boot === undefined || !(view.usable & (1 << position))) {
+      const isGone = position < 0 && list.replicas.every((replica) => view.boots[replica] !== undefined)
+      if (isGone && this.isRetry) return this.#search(turn)
+      if (this.#asks > 0 && !isGone) return
+      if (write.asked === 0 && !isGone && this.#isExpected(position, view)) turn.wait()
+      else write.fail({ code: 'QUORATE_UNAVAILABLE', why: this.#whyNoDot(isGone) }, turn)
+      return
+    }
+    this.#isSearching = false
+    this.#position = position
+    this.#incarnation = boot.incarnation
+    this.#boot = boot
+    if (this.#asks++ === 0) this.#askedAtMs = turn.monoMs
+    write.willAsk(1 << position)
+    this.#sendTo(position, turn)
+  }
+
+  /** Repeats the request to a replica that has just learned the keyspace, or has a new connection. */
+  repeat(position: number, turn: Turn): void {
+    this.#asks++
+    this.#sendTo(position, turn)
+  }
+
+  onLinkLost(position: number): void {
+    if (position === this.#position) this.#mayBeUnanswered = true
+  }
+
+  /**
+   * The replica has stopped without reading the request, so another can assign the dot. If there is none, the write
+   * waits like a new one for a replica that passes to another process.
+   */
+  onClosedUnread(position: number, turn: Turn): void {
+    if (position !== this.#position || this.followsLostRequest) return
+    const bit = 1 << position
+    if ((turn.view.usable & ~bit) !== 0 || (turn.interrupted & bit) === 0) return this.#askAnother(position, turn)
+    this.#write.asked &= ~bit
+    this.#position = -1
+    this.#incarnation = this.#asks = 0
+  }
+
+  onReplicaDown(position: number, turn: Turn): void {
+    if (position === this.#position) this.#write.fail(STOPPED, turn)
+  }
+
+  /**
+   * A refusal of a new write that was sent once means that it did not happen, so another replica may coordinate it.
+   * This is not certain if the replica was restarted since, or cannot tell: an earlier copy of the request may have
+   * been applied.
+   */
+  onRefused(position: number, code: RefusalCode, turn: Turn): void {
+    if (position !== this.#position) return
+    const write = this.#write
+    write.failed |= 1 << position
+    if (this.#isSearching) return this.#search(turn)
+    if (code === 'other-life') {
+      this.#mayBeUnanswered = true
+      this.#asks++
+      return
+    }
+    if (code === 'abstains' && this.#hasStandIn(position, turn)) {
+      this.#hasFailedCondition = false
+      return this.#askAnother(position, turn)
+    }
+    // The replica then accepts no other copy of the request (dot-assigner.ts), as long as it is the same call.
+    this.#hasFailedCondition = (code === 'not-current' || code === 'abstains') && (!this.isRetry || this.#isRenewed)
+    const isCertain = this.#hasFailedCondition || (!this.#isRepeated && code !== 'too-late')
+    const outgrows = code === 'too-large' && write.plan.replaces === 'merges'
+    if (isCertain) write.refusedForGood |= 1 << position
+    // The value can shrink before another copy of the change arrives.
+    else if (outgrows) write.refusedForGood &= ~(1 << position)
+    const isSameElsewhere = code === 'too-many-siblings' || outgrows || this.#hasFailedCondition
+    if (isCertain && !isSameElsewhere) this.#askAnother(position, turn)
+    else write.fail(failureOf(code), turn)
+  }
+
+  /** Whether an earlier request may have given the write its dot. */
+  get #isRepeated(): boolean {
+    return this.isRetry || this.#asks > 1
+  }
+
+  /** Updates of a key all go to one replica, whichever process they come from. Other writes prefer the nearest. */
+  #choose({ view }: Turn): number {
+    const { plan, call, quorum, refusedForGood: refused } = this.#write
+    if (plan.replaces === 'current') return commonCoordinating(plan.list, view, { refused, zone: plan.ordererZone })
+    const affinity = call?.kind === 'put' ? call.affinity : undefined
+    const position = chooseCoordinating(plan.list, view, { refused, quorum, earlier: affinity?.replica })
+    if (affinity !== undefined && position >= 0) affinity.replica = plan.list.replicas[position] as number
+    return position
+  }
+
+  /** The write has certainly not happened at this position. */
+  #askAnother(position: number, turn: Turn): void {
+    this.#write.failed |= 1 << position
+    this.#write.refusedForGood |= 1 << position
+    this.#incarnation = this.#asks = 0
+    this.send(turn)
+  }
+
+  #hasStandIn(position: number, { view }: Turn): boolean {
+    const { plan, refusedForGood } = this.#write
+    return commonCoordinating(plan.list, view, { refused: refusedForGood | (1 << position) }) >= 0
+  }
+
+  /**
+   * No other replica may assign the dot, but each can tell if it holds the write. They are asked one after the other.
+   */
+  #search(turn: Turn): void {
+    const write = this.#write
+    const { list } = write.plan
+    const position = chooseCoordinating(list, turn.view, { refused: write.failed })
+    if (position < 0) {
+      const isFinal = list.replicas.every((_, at) => write.refusals?.get(at)?.code === 'too-late')
+      return write.fail({ code: 'QUORATE_UNAVAILABLE', why: this.#whyNoDot(true), isFinal }, turn)
+    }
+    this.#isSearching = true
+    this.#position = position
+    this.#boot = turn.view.boots[list.replicas[position] as number]
+    write.willAsk(1 << position)
+    this.#sendTo(position, turn)
+  }
+
+  #sendTo(position: number, turn: Turn): void {
+    if (this.#boot === undefined) return
+    const { id, round, keyspaceFingerprint: keyspace, plan } = this.#write
+    const { key, at, by, context, value, expires } = plan
+    const { incarnation, run } = this.#boot
+    // A replica assigns no dot to a write with this mark.
+    const op = this.#isSearching && plan.op < UNFLUSHED ? plan.op + UNFLUSHED : plan.op
+    const replaces = this.#replacesAt(position, turn)
+    const what = { op, at, by, context, value, expires, again: this.#isRepeated, replaces }
+    turn.send(1 << position, { kind: 'assign', id, round, keyspace, key, incarnation, run, ...what })
+  }
+
+  /** An update that is ordered for all zones says whether it takes this replica for the orderer or for its stand-in. */
+  #replacesAt(position: number, turn: Turn): Replaces | undefined {
+    const { list, orderer, ordererZone, replaces } = this.#write.plan
+    if (orderer === undefined || ordererZone !== undefined) return replaces
+    if (list.replicas[position] === orderer) return 'ordered'
+    return turn.supports(position, 'orderer-handover') ? 'stands-in' : replaces
+  }
+
+  /**
+   * Whether this process is connecting to the orderer, for the first time or after a reset. Others probably reach it.
+   */
+  #isConnecting(turn: Turn): boolean {
+    const { orderer, list } = this.#write.plan
+    if (orderer === undefined || this.isRetry) return false
+    const { boots, expected } = turn.view
+    const bit = 1 << list.replicas.indexOf(orderer)
+    return (expected & bit) !== 0 && (boots[orderer] === undefined || (turn.interrupted & bit) !== 0)
+  }
+
+  /**
+   * A replica that has left the read of an update unanswered may be gone, and a request to it would stay in doubt. So
+   * the update waits until the replica is heard again, or is given up at this time.
+   */
+  #silentUntilMs(turn: Turn): number {
+    const { replaces, keyspace } = this.#write.plan
+    const isOrdered = replaces === 'current' && keyspace.definition.conflicts !== 'lww' && !this.isRetry
+    const position = isOrdered ? this.#choose(turn) : -1
+    return position < 0 ? -Infinity : turn.silentUntilMs(position)
+  }
+
+  /** Whether a replica that may assign the dot is expected to connect soon. */
+  #isExpected(position: number, { expected }: View): boolean {
+    return (position < 0 || this.#incarnation === 0 ? expected : expected & (1 << position)) !== 0
+  }
+
+  #silenceOf(position: number, names: Names): string {
+    const name = names[this.#write.plan.list.replicas[position] ?? -1]
+    return `the coordinating replica${name === undefined ? '' : ` (${name})`} did not respond`
+  }
+
+  #whyNoDot(isGone: boolean): string {
+    if (this.#incarnation !== 0 && isGone) {
+      return 'the key is no longer on the replica that coordinated the write, so whether it happened cannot be determined; read the key'
+    }
+    return this.isRetry
+      ? 'the coordinating replica of the first attempt cannot be reached, and only it knows whether the write happened'
+      : 'no replica of the key can accept the write'
+  }
+}
+
+/** Whether the record is the write itself, with all that it replaces, and not a later record that includes it. */
+export function isWrite(record: StoredRecord | undefined, dot: Dot): record is DottedRecord {
+  return record?.kind === 'dotted' && record.siblings.length === 1 && isSameDot(record.siblings[0] as Dot, dot)
+}
+
+/** The record of the answer, with the value that the link has left out (`Assigned.isEcho`). */
+export function assignedRecord(answer: Assigned, { value, replaces }: PutPlan): StoredRecord | undefined {
+  const { record } = answer
+  if (!hasLargeValue({ value }) || replaces === 'merges') return record
+  if (!isWrite(record, answer) || record.siblings[0]?.value?.length !== 0) return record
+  return { ...record, siblings: [{ ...record.siblings[0], value }] }
+}
+
+export const NOT_CURRENT: Failure = { code: 'QUORATE_CONDITION_FAILED', why: 'the key was changed since it was read' }
+
+const STOPPED: Failure = {
+  code: 'QUORATE_UNAVAILABLE',
+  why: 'the coordinating replica has stopped, and only it knows whether the write happened',
+}
+
+function failureOf(code: RefusalCode): Failure {
+  if (code === 'too-many-siblings') {
+    const why =
+      'the key has reached siblingsMax or siblingBytesMax, and this write has not seen its siblings; nothing ' +
+      'was written: read the key, and write with its context'
+    return { code: 'QUORATE_LIMIT', why }
+  }
+  if (code === 'too-large') {
+    const why = 'the value of the key would become larger than is allowed; `replicas` has the limit'
+    return { code: 'QUORATE_LIMIT', why }
+  }
+  if (code === 'not-current' || code === 'abstains') return NOT_CURRENT
+  if (code === 'too-late') {
+    const why = 'the coordinating replica can no longer tell whether the first attempt happened; read the key'
+    return { code: 'QUORATE_UNAVAILABLE', why, isFinal: true }
+  }
+  return { code: 'QUORATE_UNAVAILABLE', why: 'the coordinating replica refused the write' }
+}

@@ -1,0 +1,60 @@
+/** The request for a dot: what becomes of a write whose coordinating replica stops, abstains or is silent. */
+import { expect, test } from 'vitest'
+import type { Now, Step } from '../../../../src/core/protocol/step.ts'
+import { HostedCoordinator, sentBy, WALL_MS, type Sent } from '../host.ts'
+
+const at = (monoMs: number): Now => ({ monoMs, wallMs: WALL_MS + monoMs })
+
+function stopped(replaces: 'held' | undefined): Step {
+  const host = new HostedCoordinator()
+  const { coordinator } = host
+  for (const replica of [0, 1, 2]) host.meet(replica, { incarnation: 100 + replica })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap' })
+  const step = host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1), replaces })
+  const [coordinating = -1] = step.to
+  coordinator.linked(coordinating, false, at(101), step)
+  coordinator.absent(coordinating, { reason: 'refused', isRefusal: false }, at(102), step)
+  return step
+}
+
+test.for([
+  { who: 'a put', replaces: undefined },
+  { who: "a map's write", replaces: 'held' },
+] as const)('$who: ends at once, in doubt', ({ replaces }) => {
+  expect(stopped(replaces).replies).toMatchObject([{ result: { outcome: 'unknown' } }])
+})
+
+/** An update whose orderer is the first replica of its key. */
+function updating(): { host: HostedCoordinator; orderer: number; call: () => Step } {
+  const host = new HostedCoordinator()
+  for (const replica of [0, 1, 2]) host.meet(replica, { incarnation: 100 + replica })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap' })
+  const orderer = keyspace.listOf('k').replicas[0] as number
+  const value = new Uint8Array(1)
+  const call = (): Step =>
+    host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value, replaces: 'current', orderer })
+  return { host, orderer, call }
+}
+
+test('an orderer that abstains: the update asks the next replica', () => {
+  const { host, orderer, call } = updating()
+  const [request] = sentBy(call()) as [Sent]
+  const next = sentBy(host.respond(request, { kind: 'refused', round: 0, code: 'abstains', detail: '' }))
+  expect(next).toMatchObject([{ message: { kind: 'assign', again: false } }])
+  expect([request.to, next[0]?.to === orderer, host.results]).toEqual([orderer, false, []])
+})
+
+test('an orderer that has another version: the update fails without an effect, and asks no other replica', () => {
+  const { host, call } = updating()
+  const [request] = sentBy(call()) as [Sent]
+  expect(sentBy(host.respond(request, { kind: 'refused', round: 0, code: 'not-current', detail: '' }))).toEqual([])
+  expect(host.results).toMatchObject([{ code: 'QUORATE_CONDITION_FAILED', outcome: 'none' }])
+})
+
+test('an orderer that has left a read unanswered: is asked only once it is heard again', () => {
+  const { host, orderer, call } = updating()
+  host.coordinator.peers.fellSilent(orderer)
+  expect(sentBy(call())).toEqual([])
+  const step = host.act((now, next) => host.coordinator.heard(orderer, now, next))
+  expect(sentBy(step)).toMatchObject([{ to: orderer, message: { kind: 'assign' } }])
+})
