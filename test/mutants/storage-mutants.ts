@@ -46,7 +46,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'unflushed-write-acknowledged',
     file: 'core/fast-path/put-batch.ts',
-    before: '!awaitsDot && ',
+    before: '!awaitsFlush && ',
     after: '',
     breaks: 'an update is acknowledged only once its orderer has it on disk',
     tests: ['unit/core/fast-path/one-turn.test.ts'],

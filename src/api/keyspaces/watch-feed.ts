@@ -137,8 +137,8 @@ export class Feed implements Ticket {
         undefined,
       )
     }
-    const { strict, settles } = keyspace.readChoice(keyspace.listOf(key), level)
-    if (!strict || !settles) return this.#askAtLeastSeen(keyspace, key, level)
+    const { strict, containsWriteQuorum } = keyspace.readChoice(keyspace.listOf(key), level)
+    if (!strict || !containsWriteQuorum) return this.#askAtLeastSeen(keyspace, key, level)
     // Blocking repair, so that no later read returns an older state than the event.
     const tag = new PassThrough<GetResult>()
     return start(this.#gate, { kind: 'get', tag, keyspace, key, level, repair: 'blocking' }, undefined)

@@ -148,10 +148,10 @@ export class FoldedWrites implements DeferredWrites {
   }
 
   /**
-   * Makes later writes of the key wait for those under way. The read of an update, say, could reach a replica before
-   * they do.
+   * Starts the deferred writes of the key, and makes later ones wait in `order` for all that are under way. The read of
+   * an update, say, could reach a replica before they do.
    */
-  recordIn(order: WriteOrder, key: string): void {
+  putAheadIn(order: WriteOrder, key: string): void {
     if (order.queues.has(key) || !this.#config.gate.isCallable) return
     this.#start(key)
     if (this.#latestBeside({ key, bucket: bucketOf(key) }) === undefined || this.#onIdle.has(key)) return

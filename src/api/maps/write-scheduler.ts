@@ -2,10 +2,11 @@
  * Decides when a write of an AP map may start. The writes that one process makes to one key take effect in the order of
  * the calls, even if the program does not await them, and those of a busy key share their round trips.
  *
- * A write of an idle key waits for nothing. Otherwise there are four places to wait, which differ in their rules:
+ * Every write can wait for its map to open, and in an overloaded process (core/coordinator/admission.ts). A write of a
+ * busy key has four more places to wait, which differ in their rules:
  *
- * 1. `WriteOrder`: a write waits for one of another kind that it would overtake. That is an update, or a write at
- *    another level if that one reads first or this one is strict.
+ * 1. `WriteOrder`: a set waits for earlier updates, and an update for earlier sets. A set also waits for an earlier set
+ *    at another level, if the earlier set reads first or the new set is strict.
  * 2. `CallQueues`: updates queue, and those that wait share one read and one put (folded-update.ts). A set with
  *    `ttlMs: 'keep'` is an update too. Later sets queue behind it, since it could run again and undo them.
  * 3. `FoldedWrites`: a set is deferred behind one with the same options, and only the last deferred one is sent.
@@ -59,7 +60,7 @@ export class WriteScheduler<V> implements SetOrder {
     const { key } = write
     gate.hastenWrites(name, key)
     const kind = keepsExpiry(write, value) || memory.hasQueuedWrite(key) ? QUEUED : write
-    if (kind === QUEUED || this.#followsOtherLevel(write)) this.#sets.recordIn(this.#order, key)
+    if (kind === QUEUED || this.#followsOtherLevel(write)) this.#sets.putAheadIn(this.#order, key)
     if (this.#order.mustWait(key, kind)) return this.#setAfterOthers(write, value, kind)
     const keyspace = this.#config.opened()
     if (kind === QUEUED || keyspace === undefined) return this.#setInSteps(write, value)
@@ -76,7 +77,7 @@ export class WriteScheduler<V> implements SetOrder {
   update(write: MapWrite, change: MapChange<V>): Promise<Updated<V>> {
     const { key } = write
     this.#config.gate.hastenWrites(this.#config.name, key)
-    this.#sets.recordIn(this.#order, key)
+    this.#sets.putAheadIn(this.#order, key)
     return this.#order.mustWait(key, QUEUED) ? this.#updateAfterOthers(write, change) : this.#enqueue(write, change)
   }
 

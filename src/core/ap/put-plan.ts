@@ -116,7 +116,7 @@ export function hasLargeValue({ value }: Pick<PutPlan, 'value'>): boolean {
 }
 
 /** Whether the replicas report the versions that they hold beside such a write. */
-export function asksBeside(replaces: Replaces | undefined): boolean {
+export function asksForOtherVersions(replaces: Replaces | undefined): boolean {
   return replaces !== undefined && replaces !== 'seen'
 }
 

@@ -58,7 +58,7 @@ export class RegisterScan extends CoveringScan {
     const positions = turn.view.order.filter((position) => isIn(members, this.memberAt(position)))
     const isFar = positions.some((position) => STEPS.length * turn.distanceMs(position) > this.#withinMs)
     // Read quorums that each contain a write quorum intersect each other.
-    const isSafe = lists.every((list) => keyspace.readChoice(list, undefined).settles) && !keyspace.debtOn()
+    const isSafe = lists.every((list) => keyspace.readChoice(list, undefined).containsWriteQuorum) && !keyspace.debtOn()
     if (isFar || !isSafe || !this.couldBegin(turn.view)) return this.#giveUp(turn)
     for (const position of positions) this.ask(position, turn)
   }

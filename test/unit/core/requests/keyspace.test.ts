@@ -25,7 +25,7 @@ describe('strict: the quorum meets every default quorum of the other side', () =
           const read = subject.readChoice(list, undefined)
           const write = subject.writeChoice(list, undefined)
           expect([read.strict, write.strict], `r=${r} w=${w}`).toEqual([r + w > n, r + w > n])
-          expect(read.settles, `r=${r} w=${w}`).toBe(r >= w)
+          expect(read.containsWriteQuorum, `r=${r} w=${w}`).toBe(r >= w)
           for (let level = 1; level <= n; level++) {
             expect(subject.readChoice(list, level).strict).toBe(level + w > n)
             expect(subject.writeChoice(list, level).strict).toBe(r + level > n)
@@ -52,13 +52,13 @@ describe('strict: the quorum meets every default quorum of the other side', () =
     const list = subject.listOf('k')
     const choice = subject.readChoice(list, undefined)
     expect([choice.strict, subject.writeChoice(list, undefined).strict]).toEqual([r, w])
-    expect(choice.settles).toBe(settles)
+    expect(choice.containsWriteQuorum).toBe(settles)
     expect(choice.level).toBe(read === 'all' ? '4' : read)
   })
 
   test('a write level never settles reads', () => {
     const subject = keyspace({ n: 3, r: 3, w: 3 })
-    expect(subject.writeChoice(subject.listOf('k'), undefined).settles).toBe(false)
+    expect(subject.writeChoice(subject.listOf('k'), undefined).containsWriteQuorum).toBe(false)
   })
 })
 
