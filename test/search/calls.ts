@@ -8,8 +8,8 @@ import { ServedLaw } from './served.ts'
 
 type Result = Partial<Pick<Operation, 'seen' | 'shown' | 'outcome' | 'isHinted' | 'isUnsure'>>
 
-const stored = ({ sloppy, strict }: Readonly<Record<'sloppy' | 'strict', boolean>>): Result => ({
-  isHinted: sloppy,
+const stored = ({ sloppy, strict, settled }: Readonly<Record<'sloppy' | 'strict' | 'settled', boolean>>): Result => ({
+  isHinted: sloppy || !settled,
   isUnsure: !strict,
 })
 const levelIn = ({ level }: Operation): object => (level === undefined ? {} : { level })
