@@ -295,7 +295,7 @@ export class Engine {
     else this.host?.receive(message, from, now, peer)
   }
 
-  /** A frame with requests of this member has arrived. */
+  /** A frame with requests of this member, or of a client (-1), has arrived. */
   heard(member: number, now: Now): void {
     try {
       this.#config.coordinator.heard(member, now, this.#step)

@@ -132,7 +132,7 @@ export class InboundFrames {
     if (!members.duplicates.accepts(link)) return this.#overhear(link, reader)
     const now = this.#engine.frameNow
     let member = members.layouts.memberOf(link)
-    if (member >= 0) this.#engine.heard(member, now)
+    this.#engine.heard(member, now)
     let isRefused = false
     const answer = (message: WireMessage): void => {
       outbox.add(message)

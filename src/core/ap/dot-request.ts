@@ -237,9 +237,11 @@ export class DotRequest {
     this.send(turn)
   }
 
-  #hasStandIn(position: number, { view }: Turn): boolean {
+  /** The orderer will claim its task back only from a replica that takes part in handovers. */
+  #hasStandIn(position: number, turn: Turn): boolean {
     const { plan, refusedForGood } = this.#write
-    return commonCoordinating(plan.list, view, { refused: refusedForGood | (1 << position) }) >= 0
+    const next = commonCoordinating(plan.list, turn.view, { refused: refusedForGood | (1 << position) })
+    return next >= 0 && turn.supports(next, 'orderer-handover')
   }
 
   /**

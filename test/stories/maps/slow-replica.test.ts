@@ -331,6 +331,19 @@ describe('the warning about clocks', () => {
       expect(['a', 'b', 'c'].flatMap((name) => warningsOf(rack, name))).toEqual([])
     }))
 
+  test('an idle client is a minute behind: it warns, until its clock is corrected', () =>
+    inThree(async (rack) => {
+      const machine = rack.machine('f')
+      const client = await machine.run(() => connect({ replicas: { a: urlOf('a') } }))
+      const warningsAfter = async (offsetMs: number): Promise<readonly string[]> => {
+        machine.clock.setOffset(offsetMs)
+        await sleep(6_000)
+        return machine.run(() => client.health().warnings)
+      }
+      expect(await warningsAfter(-60_000)).toEqual([expect.stringContaining('a is 60 seconds ahead')])
+      expect(await warningsAfter(0)).toEqual([])
+    }))
+
   test('long stalls and a slow link: cause none', () =>
     inThree(async (rack) => {
       rack.delay('c', 'b', 6_000)

@@ -1,5 +1,6 @@
 /** The request for a dot: what becomes of a write whose coordinating replica stops, abstains or is silent. */
 import { expect, test } from 'vitest'
+import { REVISION } from '../../../../src/core/protocol/features.ts'
 import type { Now, Step } from '../../../../src/core/protocol/step.ts'
 import { HostedCoordinator, sentBy, WALL_MS, type Sent } from '../host.ts'
 
@@ -38,18 +39,26 @@ function updating(): { host: HostedCoordinator; orderer: number; call: () => Ste
 
 test('an orderer that abstains: the update asks the next replica', () => {
   const { host, orderer, call } = updating()
+  for (const replica of [0, 1, 2]) host.coordinator.peers.announced(replica, REVISION)
   const [request] = sentBy(call()) as [Sent]
   const next = sentBy(host.respond(request, { kind: 'refused', round: 0, code: 'abstains', detail: '' }))
   expect(next).toMatchObject([{ message: { kind: 'assign', again: false } }])
   expect([request.to, next[0]?.to === orderer, host.results]).toEqual([orderer, false, []])
 })
 
-test('an orderer that has another version: the update fails without an effect, and asks no other replica', () => {
-  const { host, call } = updating()
-  const [request] = sentBy(call()) as [Sent]
-  expect(sentBy(host.respond(request, { kind: 'refused', round: 0, code: 'not-current', detail: '' }))).toEqual([])
-  expect(host.results).toMatchObject([{ code: 'QUORATE_CONDITION_FAILED', outcome: 'none' }])
-})
+test.for([
+  ['has another version', 'not-current', REVISION],
+  ['abstains beside replicas of 0.5.0', 'abstains', 1],
+] as const)(
+  'an orderer that %s: the update fails without an effect, and asks no other replica',
+  ([, code, revision]) => {
+    const { host, call } = updating()
+    for (const replica of [0, 1, 2]) host.coordinator.peers.announced(replica, revision)
+    const [request] = sentBy(call()) as [Sent]
+    expect(sentBy(host.respond(request, { kind: 'refused', round: 0, code, detail: '' }))).toEqual([])
+    expect(host.results).toMatchObject([{ code: 'QUORATE_CONDITION_FAILED', outcome: 'none' }])
+  },
+)
 
 test('an orderer that has left a read unanswered: is asked only once it is heard again', () => {
   const { host, orderer, call } = updating()
@@ -57,4 +66,12 @@ test('an orderer that has left a read unanswered: is asked only once it is heard
   expect(sentBy(call())).toEqual([])
   const step = host.act((now, next) => host.coordinator.heard(orderer, now, next))
   expect(sentBy(step)).toMatchObject([{ to: orderer, message: { kind: 'assign' } }])
+})
+
+test('a request of a client is the first input after a stall: the other replicas still count as reachable', () => {
+  const { host } = updating()
+  host.tick(0)
+  host.monoMs += 3_000
+  host.act((now, step) => host.coordinator.heard(-1, now, step))
+  expect([0, 1, 2].filter((replica) => !host.coordinator.peers.usable(replica, host.monoMs))).toEqual([])
 })
