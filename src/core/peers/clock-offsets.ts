@@ -5,14 +5,8 @@
  * as in Cristian's algorithm. Only a range that lies wholly on one side of the limit changes the verdict, so neither a
  * slow link nor a pause causes a warning.
  */
+import type { ClockReading } from '../protocol/message.ts'
 import type { Now } from '../protocol/step.ts'
-
-/** A replica's wall clock, sent before the pong for the ping of `sentAt`. */
-export interface ClockReading {
-  readonly kind: 'clock'
-  readonly sentAt: number
-  readonly wallMs: number
-}
 
 /** A replica sends a reading over each link this often. */
 export const READING_MS = 5_000

@@ -469,6 +469,13 @@ export interface Pong extends Boot {
   readonly clock: number
 }
 
+/** A replica's wall clock, sent before the pong for the ping of `sentAt`. */
+export interface ClockReading {
+  readonly kind: 'clock'
+  readonly sentAt: number
+  readonly wallMs: number
+}
+
 /**
  * A replica announces its incarnation and a hash of its confirmed definitions. The receiver stores the announcement
  * with the highest boot counter of each member.

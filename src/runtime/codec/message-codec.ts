@@ -4,11 +4,11 @@
  * Headers are packed by hand at fixed widths, because they are most of the work of a small message; values pass through
  * unchanged. Reading checks every field and throws `Malformed`, which closes the link.
  */
-import type { ClockReading } from '../../core/peers/clock-offsets.ts'
 import type { ReplaceMessage, ReplaceResponse } from '../../core/reconfiguration/replacement-request.ts'
 import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import type { Submit } from '../../core/protocol/submit-message.ts'
 import type {
+  ClockReading,
   Announced,
   Announce,
   Answer,

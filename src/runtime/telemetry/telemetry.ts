@@ -37,6 +37,7 @@ const OPERATION: Readonly<Record<EndedCall['kind'], string>> = {
 export class Telemetry {
   readonly times: CallLatencies = new CallLatencies()
   readonly tallies: Tallies = new Tallies()
+  /** @internal */
   readonly lostUpdates: LostUpdates
   /** Tokens that gates in this process refused, whichever store they came from. */
   fenced = 0

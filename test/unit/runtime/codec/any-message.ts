@@ -1,7 +1,6 @@
 /**
  * Messages to draw examples with: everything that machines may send, contexts and records in canonical form.
  */
-import type { ClockReading } from '../../../../src/core/peers/clock-offsets.ts'
 import type { Sampled, TrafficSample } from '../../../../src/core/protocol/sample-message.ts'
 import { STAGES } from '../../../../src/runtime/upgrade/member-transitions.ts'
 import type { OlderAnswer } from '../../../../src/runtime/upgrade/older-links.ts'
@@ -26,7 +25,7 @@ import type {
   LeaderOperation,
 } from '../../../../src/core/protocol/submit-message.ts'
 import type { KeyspaceDefinition } from '../../../../src/core/model/options/keyspace-definition.ts'
-import type { Announced, Answer, ReadAnswers } from '../../../../src/core/protocol/message.ts'
+import type { ClockReading, Announced, Answer, ReadAnswers } from '../../../../src/core/protocol/message.ts'
 import type { Ballot } from '../../../../src/core/base/ballot.ts'
 import type {
   DottedRecord,
