@@ -185,7 +185,7 @@ groups:
           summary: '{{ $labels.instance }} refused somebody who had led or held a lock before'
           runbook: docs/operate/runbook.md#fenced-writes
       - alert: QuorateLostUpdates
-        # The series of a keyspace begins with its first loss.
+        # The first scrape of a process can show a loss already.
         expr: >-
           increase(quorate_lost_updates_total[15m]) > 0
           or (quorate_lost_updates_total > 0 unless quorate_lost_updates_total offset 15m)

@@ -226,10 +226,11 @@ function repairs(page: Page, health: Health): void {
   page.counter('quorate_hints_delivered_total', 'Hints delivered to their replicas.', handedOver)
   page.counter('quorate_read_repairs_total', 'Reads that repaired stale replicas.', by('keyspace', health.repairs))
   page.counter('quorate_sibling_reads_total', 'Reads that found siblings.', by('keyspace', health.siblings))
+  const names = health.keyspaces.flatMap(({ definition }) => (definition.mode === 'ap' ? [definition.name] : []))
   page.counter(
     'quorate_lost_updates_total',
     'Results of updates that a map without resolve has passed over for a concurrent version.',
-    by('keyspace', health.lostUpdates ?? {}),
+    by('keyspace', { ...Object.fromEntries(names.map((name) => [name, 0])), ...health.lostUpdates }),
   )
   page.counter(
     'quorate_exchanges_total',
