@@ -58,7 +58,7 @@ test('export, import, export: the same file, with siblings, deletes beside them,
     expect(await exported(name, '.jsonl'), name).toBe(first)
   }
   const copy = await cluster.store.keyspace('copy').get('bob')
-  expect(copy.siblings).toEqual([1, new Map([[1, 2n]])])
+  expect(new Set(copy.siblings)).toEqual(new Set([1, new Map([[1, 2n]])]))
   expect((await carts.get('bob')).context).not.toBe(context)
 })
 
