@@ -24,7 +24,7 @@ const SHOPPER = `
   const add = (key, item) =>
     node.map('carts').update(key, (cart = []) => [...cart, item]).then(
       () => report.acknowledged.push(item),
-      ({ message }) => report.failures.push(message),
+      ({ message }) => report.failures.push(options.id + ' with ' + library + ': ' + message),
     )
   const shop = async () => {
     const added = []
