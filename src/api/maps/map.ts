@@ -568,8 +568,8 @@ export class ReplicatedMap<V = unknown> {
     call: 'read' | 'scan' | 'write',
   ): Options | undefined {
     const { level: given } = this.#settings
-    const levels = typeof given === 'object' ? given : { read: readLevelOf(given), write: given }
-    const level = call === 'write' ? levels.write : levels.read
+    const isWrite = call === 'write'
+    const level = typeof given === 'object' ? given[isWrite ? 'write' : 'read'] : isWrite ? given : readLevelOf(given)
     const bound = call === 'read' ? this.#settings.maxStaleMs : undefined
     if ((level ?? bound) === undefined || (call !== 'read' && (level === 'stale' || level === 'linearizable')))
       return options
@@ -578,7 +578,7 @@ export class ReplicatedMap<V = unknown> {
     try {
       if (levelIn((options ?? NOTHING) as GetOptions) !== undefined) return options
       // The level of the writes does not apply to the read of an update.
-      if (call === 'write' && typeof given === 'object') return { ...options, write: level } as Options & MapSetOptions
+      if (isWrite && typeof given === 'object') return { ...options, write: level } as Options & MapSetOptions
       const leveled = { ...options, level } as Options & GetOptions
       return bound === undefined || leveled.maxStaleMs !== undefined ? leveled : { ...leveled, maxStaleMs: bound }
     } catch {
