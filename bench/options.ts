@@ -86,10 +86,11 @@ function rowLines(rows: readonly string[]): string {
 }
 
 export function helpText(parts: readonly Part[]): string {
+  const width = Math.max(...parts.map(({ name }) => name.length)) + 2
   const listed = (byDefault: boolean): string =>
     parts
       .filter((part) => (part.byDefault ?? false) === byDefault)
-      .map(({ name, about }) => `  ${name.padEnd(12)}${about}`)
+      .map(({ name, about }) => `  ${name.padEnd(width)}${about}`)
       .join('\n')
   const notes = `Without arguments, the script runs the part headline and writes its picture.
 
