@@ -1,11 +1,11 @@
 /** `quorate members` against a real cluster. */
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { alterCommand } from '../../../src/cli/keys/alter.ts'
 import { keyspacesCommand } from '../../../src/cli/keys/keyspaces.ts'
 import { membersCommand } from '../../../src/cli/operate/members.ts'
 import { statusCommand } from '../../../src/cli/operate/status.ts'
 import { visibleHealth } from '../../../src/http/routes/visible-health.ts'
-import { startLocalCluster, type LocalCluster, type ClusterMember } from '../../../src/index.ts'
+import { openNode, startLocalCluster, type LocalCluster, type ClusterMember } from '../../../src/index.ts'
 import { until } from '../../support/patience.ts'
 import { freePorts } from '../../support/ports.ts'
 import { runCommand, type Ran } from '../../support/run-command.ts'
@@ -83,6 +83,22 @@ test('status and health warn of a keyspace with too few copies, until the comman
   expect((await runCommand(statusCommand, cluster, [])).stdout).not.toContain('warning')
   await until(() => a.health().warnings.length === 0)
   expect(await a.map('notes').get('k')).toBe(1)
+})
+
+test('alter in a fleet of one: says when the numbers that it was given do not apply yet', async () => {
+  const [port = 0] = await freePorts(1)
+  const url = `ws://127.0.0.1:${port}`
+  const node = await openNode({ discover: [url], size: 1, listen: { port } })
+  onTestFinished(() => node.close())
+  await node.map('notes').set('k', 1)
+  const alter = (...args: readonly string[]): Promise<Ran> =>
+    runCommand(alterCommand, { urls: {} }, ['notes', ...args, '--replica', url])
+  const remark = 'A key has only 1 of its copies for now. Your numbers apply once the fleet has grown.\n'
+  expect(await alter('--read', '1', '--write', '3')).toMatchObject({ code: 0, stderr: remark })
+  expect(await alter('--read', '1', '--write', '1')).toMatchObject({
+    code: 0,
+    stderr: expect.not.stringContaining(remark) as string,
+  })
 })
 
 test('an addition on the command line: is listed, and taken back', async () => {
