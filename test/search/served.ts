@@ -5,7 +5,7 @@
  * has been unchanged from some heartbeats before its start to its end.
  */
 import { presentIn } from '../../src/core/model/membership/layout.ts'
-import { partsOf, placementOf } from '../../src/core/model/membership/placement.ts'
+import { partsOf, placementOf, type PreferenceList } from '../../src/core/model/membership/placement.ts'
 import { publicName } from '../../src/core/model/membership/places.ts'
 import type { KeyspaceDefinition, Store } from '../../src/index.ts'
 import { zoneOf, type Pod } from './platform/pods.ts'
@@ -210,8 +210,11 @@ export class ServedLaw {
     const { voters } = layout.now
     const isApart =
       layout.fleet !== undefined && 2 * voters.filter((voter) => health[voter] === 'up').length < voters.length
+    const writesAll = map.write === 'each-quorum' && lists.flatMap(partsOf).some(hasOnlySmallZones)
     const mayBeReplaced =
-      isApart && sidesOf(map, { kind, level }).includes('read') && mayMissReplacement(map, { kind, level })
+      isApart &&
+      sidesOf(map, { kind, level }).includes('read') &&
+      mayMissReplacement(writesAll ? { ...map, write: 'all' } : map, { kind, level })
     if (metBy('up').every((met) => met === true)) return mayBeReplaced ? undefined : true
     // Fallback replicas and a leader act for a caller, and some calls end early if they find nothing.
     const mayDoWithLess =
@@ -258,6 +261,11 @@ export class ServedLaw {
     const { regionMs = 0 } = setting
     return isLocal && regionMs >= 40 && isAmong(['get', 'update'], operation.kind) && tookMs >= 2 * regionMs
   }
+}
+
+/** Whether a majority of each zone is all of its copies. */
+function hasOnlySmallZones({ zones }: Pick<PreferenceList, 'zones'>): boolean {
+  return zones.every((zone) => zones.filter((other) => other === zone).length <= 2)
 }
 
 function hasGoodDisk({ machine: { disk } }: Pod): boolean {
