@@ -2,8 +2,10 @@
  * Nine replicas in three regions, 1 ms apart inside a region and 40 ms between two: reads stay in their region while
  * every read quorum meets every write quorum, and that remains so when a region is cut off.
  */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { simulate, type Fault, type GivenKeyspace, type SimulationRun } from '../../../../src/tools/sim/index.ts'
+import { Parcel } from '../../../../src/tools/sim/world/network.ts'
+import { Simulator } from '../../../../src/tools/sim/world/simulator.ts'
 import { faultsOf } from './judge.ts'
 
 const REGIONS = ['eu', 'us', 'asia'] as const
@@ -17,9 +19,42 @@ const CUT_AT_MS = 30_000
 const END_MS = 60_000
 /** By then every coordinator has given up on those that it cannot reach, the slowest heart beating every 2 s. */
 const NOTICED_MS = 6_000
+const TIMEOUT_MS = 1_500
+
+/**
+ * A message that can make a call fail. It is under way for more than half of a timeout, as about one in a thousand between
+ * regions is. Or it is the refusal of a replica that does not serve yet, in the first moments of the cluster.
+ */
+interface Hindrance {
+  readonly hosts: readonly number[]
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+interface Run extends SimulationRun {
+  readonly hindrances: readonly Hindrance[]
+}
+
+const isNotServing = ({ message }: Parcel): boolean => message.kind === 'refused' && message.code === 'catching-up'
+
+function withHindrances(play: () => SimulationRun): Run {
+  const hindrances: Hindrance[] = []
+  const scheduleAt = Reflect.get(Simulator.prototype, 'scheduleAt')
+  const spy = vi.spyOn(Simulator.prototype, 'scheduleAt').mockImplementation(function (this: Simulator, atUs, event) {
+    const [fromMs, toMs] = [this.nowUs / 1_000, atUs / 1_000]
+    if (event instanceof Parcel && (toMs - fromMs > TIMEOUT_MS / 2 || isNotServing(event)))
+      hindrances.push({ hosts: [event.from.host, event.to.host], fromMs, toMs })
+    return scheduleAt.call(this, atUs, event)
+  })
+  try {
+    return { ...play(), hindrances }
+  } finally {
+    spy.mockRestore()
+  }
+}
 
 /** The cut takes no message under way, and none comes back until the end. */
-function runOf(seed: number, keyspace: GivenKeyspace, cutOff: Region): SimulationRun {
+function runOf(seed: number, keyspace: GivenKeyspace, cutOff: Region): Run {
   const setting = {
     // Nothing but calls on links on which one late message holds up those behind it.
     exchangeMs: 0,
@@ -40,7 +75,7 @@ function runOf(seed: number, keyspace: GivenKeyspace, cutOff: Region): Simulatio
       hasteRate: 0,
       plannedRate: 0,
       retryRate: 0,
-      timeoutMs: 1_500,
+      timeoutMs: TIMEOUT_MS,
     },
   } as const
   const conditions = { nearMs: NEAR_MS, farMs: FAR_MS }
@@ -55,7 +90,7 @@ function runOf(seed: number, keyspace: GivenKeyspace, cutOff: Region): Simulatio
   const shape = `${cutOff} cut off`
   const when = { atMs: CUT_AT_MS, forMs: END_MS - CUT_AT_MS }
   const cut: Fault = { kind: 'cut', shape, links, holds: false, isTold: false, ...when }
-  const run = simulate({ ...setting, nemesis: { ...calm, faults: [cut] } })
+  const run = withHindrances(() => simulate({ ...setting, nemesis: { ...calm, faults: [cut] } }))
   expect(run.drawn.cluster.hosts).toEqual(hosts)
   return run
 }
@@ -66,6 +101,8 @@ interface Calls {
   strict: number
   /** Ended without a result. */
   failed: number
+  /** Those of them that ran while a hindrance was on its way to or from their coordinator. */
+  hindered: number
 }
 
 interface Phases {
@@ -73,9 +110,10 @@ interface Phases {
   readonly after: Calls
 }
 
-function callsOf({ history, drawn }: SimulationRun, kind: 'get' | 'put', region: Region): Phases {
+function callsOf({ history, drawn, hindrances }: Run, kind: 'get' | 'put', region: Region): Phases {
   const inRegion = new Set(drawn.cluster.hosts.filter(({ zone }) => zone === region).map(({ name }) => name))
-  const phases: Phases = { before: { ms: [], strict: 0, failed: 0 }, after: { ms: [], strict: 0, failed: 0 } }
+  const none = (): Calls => ({ ms: [], strict: 0, failed: 0, hindered: 0 })
+  const phases: Phases = { before: none(), after: none() }
   const began = new Map<number, number>()
   for (const line of history) {
     if (!('process' in line) || !inRegion.has(line.node ?? '')) continue
@@ -90,8 +128,11 @@ function callsOf({ history, drawn }: SimulationRun, kind: 'get' | 'put', region:
       toMs < CUT_AT_MS ? phases.before : fromMs > CUT_AT_MS + NOTICED_MS && toMs < END_MS ? phases.after : undefined
     // That another write came first is an answer, and its way to the caller is not measured here.
     if (calls === undefined || ('reason' in line && line.reason === 'QUORATE_CONDITION_FAILED')) continue
-    if (line.type !== 'ok') calls.failed++
-    else {
+    if (line.type !== 'ok') {
+      const host = drawn.cluster.hosts.findIndex(({ name }) => name === line.node)
+      calls.failed++
+      if (hindrances.some((one) => one.hosts.includes(host) && one.fromMs < toMs && one.toMs > fromMs)) calls.hindered++
+    } else {
       calls.ms.push(toMs - fromMs)
       if (line.strict === true) calls.strict++
     }
@@ -124,8 +165,8 @@ describe('three regions', () => {
       expect(median(after)).toBeLessThan(LOCAL_MS)
       const writes = callsOf(run, 'put', region)
       expect(median(writes.before)).toBeGreaterThan(2 * 0.4 * FAR_MS)
-      // One message in five thousand between regions takes longer than a call does, and a write crosses all of them.
-      expect(writes.before.failed).toBeLessThanOrEqual(1)
+      // A write crosses all regions, so a late message on any link can make it fail.
+      expect(writes.before.failed).toBe(writes.before.hindered)
       // What a read inside the lost region must not miss cannot be written any more.
       expect(writes.after.ms).toEqual([])
       expect(writes.after.failed).toBeGreaterThan(0)
@@ -154,10 +195,8 @@ describe('three regions', () => {
     expect(faultsOf(run)).toEqual([])
     const reads = (['us', 'asia'] as const).map((region) => callsOf(run, 'get', region).after)
     for (const { strict } of reads) expect(strict).toBeGreaterThan(20)
-    // All six have to answer. One message in a thousand takes longer than a call may, and holds up those behind it: up to a
-    // dozen reads of one region at once.
-    const sum = (of: 'failed' | 'strict'): number => reads.reduce((all, calls) => all + calls[of], 0)
-    expect(sum('failed')).toBeLessThan(sum('strict') / 10)
+    // All six have to answer, so one late message holds up every read behind it. No other read may fail.
+    for (const { failed, hindered } of reads) expect(failed).toBe(hindered)
     for (const region of ['us', 'asia'] as const) {
       expect(callsOf(run, 'put', region).after).toMatchObject({ ms: [], strict: 0 })
     }
