@@ -136,7 +136,7 @@ async function earlierRun(file: string): Promise<EarlierRun> {
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.on(signal, () => {
-    stop.abort(new Error(`${signal} has ended it`))
+    stop.abort(new Error(`${signal} was received`))
     setTimeout(() => process.exit(EXIT.interrupted), REPORT_MS)
   })
 }

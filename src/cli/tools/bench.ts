@@ -100,7 +100,7 @@ async function visit(clients: readonly Client[], job: Job): Promise<void> {
 async function untilSignal(run: (signal: AbortSignal) => Promise<void>): Promise<void> {
   const stop = new AbortController()
   const interrupt = (signal: keyof typeof SIGNALS): void => {
-    stop.abort(new Error(`${signal} has ended it`))
+    stop.abort(new Error(`${signal} was received`))
     process.once('exit', () => (process.exitCode = SIGNALS[signal]))
   }
   for (const signal of Object.keys(SIGNALS)) process.on(signal, interrupt)

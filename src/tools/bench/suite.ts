@@ -37,7 +37,7 @@ export interface Suite {
   readonly progress: Progress
   /** Called with sections as soon as they are known. */
   readonly onSections: (sections: readonly Section[]) => void
-  /** Ends the run, which then reports what it has measured. Its reason is an error that says what has ended it. */
+  /** Ends the run, which then reports what it has measured. Its reason is an error that says why. */
   readonly signal?: AbortSignal
 }
 

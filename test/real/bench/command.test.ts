@@ -32,11 +32,12 @@ test("README's table and picture: are what their command prints, and `npm run do
   expect(await withHeadline(page, printedBy)).toEqual({ page, picture: textOf(PICTURE) })
 })
 
-test('the headline, interrupted at once: has the medians of its first setting', async () => {
+test('the headline, interrupted at once: has the medians of its first setting, and says how few requests they rest on', async () => {
   const scale = { only: ['headline'], quick: false, seed: 1, matrix: {} }
   const progress = new Progress(new PassThrough() as never)
   const [section] = await headline.run(scale, progress, { signal: AbortSignal.abort(), show() {} })
-  expect(section?.rows.map(({ name, cells }) => [name, cells[0]])).toEqual([['R = 1, W = 1', '<1 / - ms']])
+  expect(section?.rows.map(({ name, cells }) => [name, cells[0]])).toEqual([['R = 1, W = 1', '<1 / ? ms']])
+  expect(section?.notes[0]).toBe('The row "R = 1, W = 1" is unfinished: it has 30 of 1200 requests.')
 })
 
 test('a cell that is interrupted in its first run: has the calls so far, and breaks no guarantee', async () => {

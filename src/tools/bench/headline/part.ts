@@ -2,10 +2,10 @@
 import type { MapOptions } from '../../../api/maps/map.ts'
 import { hasPercentile } from '../../../core/base/share-interval.ts'
 import type { Latencies } from '../harness/latency-recorder.ts'
-import { NOT_MEASURED } from '../matrix/figures.ts'
+import { TOO_FEW } from '../matrix/figures.ts'
 import type { Plot } from '../report/plot.ts'
 import type { Part, Section } from '../report/section.ts'
-import { PAUSE_MS_MAX, REGIONS, trialOf, type Served, type Trial } from './trial.ts'
+import { PAUSE_MS_MAX, REGIONS, REQUESTS, trialOf, type Served, type Trial } from './trial.ts'
 
 const SETTINGS: Readonly<Record<string, MapOptions<number>>> = {
   'R = 1, W = 1': { r: 1, w: 1 },
@@ -67,11 +67,14 @@ export function headlineSection(results: readonly HeadlineResult[]): Section {
       return { name, cells, figures: { ...result } }
     }),
     notes: [
+      ...results
+        .filter(({ read }) => read.samples < REQUESTS)
+        .map(({ name, read }) => `The row "${name}" is unfinished: it has ${read.samples} of ${REQUESTS} requests.`),
       'A read that finds an old copy can take a second round trip to repair it.',
-      'Fast writes skip a read that would precede them (`readFirst: false`). So a write can lose to an earlier one from a process whose clock is ahead, and reads would then be stale.',
+      'Fast writes skip a read that would precede them (`readFirst: false`). So a write can lose to an earlier one from a process whose clock is ahead, and reads would then be stale. That is why their row does not say "never".',
       'The quorum set writes to `dublin and frankfurt`, and reads from `dublin or frankfurt`.',
       'Only CP rules out that two conflicting updates both succeed.',
-      'The last two columns show the worst choice of replica. In a fleet with discovery, reads with R = 1, W = 3 fail on the minority side too, unless they name the level `one`.',
+      'The last two columns show the worst choice of replica. In a fleet with discovery, fast reads fail on the minority side too, unless they name the level `one`.',
     ],
     plots: [pictureOf(results)],
     failures: results
@@ -83,7 +86,7 @@ export function headlineSection(results: readonly HeadlineResult[]): Section {
 /** Computing takes no virtual time, so fractions of a millisecond would mean nothing. */
 function timesText({ samples, p50Us, p99Us }: Latencies): string {
   const text = (us: number): string => (us < 1000 ? '<1' : (us / 1000).toFixed(0))
-  return `${text(p50Us)} / ${hasPercentile(samples, 0.99) ? text(p99Us) : NOT_MEASURED} ms`
+  return `${text(p50Us)} / ${hasPercentile(samples, 0.99) ? text(p99Us) : TOO_FEW} ms`
 }
 
 function staleText({ isStrict, staleReads, read }: Trial): string {

@@ -16,6 +16,7 @@ import { SITUATIONS, type Situation } from '../matrix/situations.ts'
 export const PAUSE_MS_MAX = 50
 const VISITORS = 30
 const REQUESTS_OF_VISITOR = 40
+export const REQUESTS: number = VISITORS * REQUESTS_OF_VISITOR
 /** The time after which every process has noticed a fault. */
 const NOTICED_MS = 4 * TIMING.heartbeatMs
 

@@ -6,7 +6,7 @@ import { span } from '../report/section.ts'
 import type { CellResult, LatencySummary } from './tally.ts'
 
 export const NOT_MEASURED = '-'
-const TOO_FEW = '?'
+export const TOO_FEW = '?'
 
 export const FIGURES_LEGEND: string =
   'A range is a confidence interval of 95 %. "None" is guaranteed, while "0 of 600" only says that it did not happen in these runs. ' +
