@@ -1,4 +1,4 @@
-/** The parts of `npm run test:long`. Each is one program of Node.js, and is cut to take less than 20 minutes on two cores. */
+/** The parts of `npm run test:long`. Each is one program of Node.js. */
 import { TABLES } from '../mutants/mutants.ts'
 
 export interface Part {
