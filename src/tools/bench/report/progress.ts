@@ -2,16 +2,18 @@
  * Shows the running step and the elapsed time on the terminal.
  *
  * Lines are written between measurements and never during one, so watching costs what is measured nothing. Without a
- * terminal there is one line for each part.
+ * terminal there is one line for each part, and one for a step if the last line is half a minute old.
  */
 import { styleText } from 'node:util'
 
 /** A shorter run is not announced. */
 const LONG_MS = 10_000
+const QUIET_MS = 30_000
 
 export class Progress {
   readonly #stream: NodeJS.WriteStream
   readonly #startedAt = performance.now()
+  #loggedAt = this.#startedAt
   #part = ''
   #steps = 0
   #step = 0
@@ -33,28 +35,34 @@ export class Progress {
     this.#part = name
     this.#steps = steps
     this.#step = 0
-    if (!this.#stream.isTTY) this.#stream.write(`${this.#elapsed()} ${name}\n`)
+    if (!this.#stream.isTTY) this.#line(name)
   }
 
   /** The next step of the part begins. */
   step(what: string): void {
     this.#step++
-    if (!this.#stream.isTTY) return
     const left = Math.max(0, this.#steps - this.#step)
     const text = `${this.#part}: ${what}${left > 0 ? `, then ${left} more` : ''}`
-    const room = Math.max(20, this.#stream.columns - 8)
-    this.#stream.write(`\r\u001B[K${styleText('dim', this.#elapsed())} ${text.slice(0, room)}`)
+    if (this.#stream.isTTY) {
+      const room = Math.max(20, this.#stream.columns - 8)
+      this.#stream.write(`\r\u001B[K${styleText('dim', this.#elapsed())} ${text.slice(0, room)}`)
+    } else if (performance.now() - this.#loggedAt >= QUIET_MS) this.#line(text)
   }
 
   /** Writes a line that stays, also without a terminal. For parts that run for minutes. */
   log(what: string): void {
     this.done()
-    this.#stream.write(`${this.#elapsed()} ${this.#part}: ${what}\n`)
+    this.#line(`${this.#part}: ${what}`)
   }
 
   /** Clears the line for what comes next. */
   done(): void {
     if (this.#stream.isTTY) this.#stream.write('\r\u001B[K')
+  }
+
+  #line(text: string): void {
+    this.#loggedAt = performance.now()
+    this.#stream.write(`${this.#elapsed()} ${text}\n`)
   }
 
   #elapsed(): string {
