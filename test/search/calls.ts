@@ -19,7 +19,7 @@ async function onTyped(store: Store, options: MapPlan, operation: Operation): Pr
   const how = levelIn(operation)
   const map = store.map(name, options as { type: 'counter' })
   if (value === undefined) return { seen: valuesOf(key, await map.get(key, how)) }
-  if (value === null) return map.delete(key, how).then(() => ({}))
+  if (value === null) return stored(await map.delete(key, how))
   if (options.type === 'counter') return stored(await map.add(key, 1, how))
   if (options.type === 'set')
     return stored(await store.map<string>(name, options as { type: 'set' }).add(key, value, how))

@@ -86,6 +86,23 @@ test('removals from a set: need only their level, also in a session', () =>
     }
   }))
 
+test('a set with R = 3, W = 1: a delete behind a cut says that it is not strict, and an element that it could not see stays', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const tags = (name: string) => rack.node(name).map('tags', { type: 'set', r: 3, w: 1 })
+    await tags('a').add('post', 'seen')
+    await tags('b').get('post')
+    rack.cutOff('a')
+    await tags('b').add('post', 'unseen')
+    await sleep(3_000)
+    const careful = rack.node('a').map('tags', { type: 'set', readFirst: true })
+    await expect(careful.delete('post')).rejects.toMatchObject(UNAVAILABLE)
+    expect((await tags('a').delete('post')).strict).toBe(false)
+    rack.heal()
+    await sleep(3_000)
+    expect([...(await tags('c').get('post'))]).toEqual(['unseen'])
+  }))
+
 test('r and w: name the reading and the writing step of every method, and the level of the handle names the rest', () =>
   inRack({}, async (rack) => {
     await rack.named('abc')
