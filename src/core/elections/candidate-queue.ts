@@ -6,7 +6,8 @@
  * candidate by a few turns at most, and safety does not depend on it.
  *
  * A handover is quick only if a majority has the same candidate first. The candidates of a burst reach each voter in another
- * order, so they are sorted by their ids.
+ * order, so they are sorted by their ids. Far voters do not see a burst, since each hears its own process long before the others.
+ * Their votes then split, and after that they sort all waiters.
  */
 import { BURST_GAP_MS, TURN_MS, TURN_MS_MAX, TURN_ROUND_TRIPS } from '../model/leases/timing.ts'
 import type { Address } from '../protocol/step.ts'
@@ -78,8 +79,9 @@ export class CandidateQueue {
     this.#turnsFromMs = this.#burstEndsAtMs = -Infinity
   }
 
-  /** The lease has ended early. Returns the waiters in the order of their turns. The loser of a vote keeps its place. */
-  resigned(nowMs: number): readonly Waiter[] {
+  /** The lease has ended early. Returns the waiters in the order of their turns. The loser of a vote stays among them. */
+  resigned(by: 'leader' | 'loser', nowMs: number): readonly Waiter[] {
+    if (by === 'loser') this.#waiters.sort((one, other) => one.proposer - other.proposer)
     this.#turnsFromMs = nowMs
     this.#burstEndsAtMs = -Infinity
     this.#silent.clear()

@@ -477,7 +477,8 @@ export class ElectionVoter {
     const group = this.#groupOf(request.group, record)
     if (!group.voter.resign(request, record, nowMs)) return
     const { generation, led } = record
-    for (const [rank, { from, id, proposer }] of group.line.resigned(nowMs).entries()) {
+    const waiters = group.line.resigned(led?.generation === request.generation ? 'leader' : 'loser', nowMs)
+    for (const [rank, { from, id, proposer }] of waiters.entries()) {
       if (proposer === request.proposer) continue
       const leftMs = group.line.turnInMs(rank)
       step.send(from, { kind: 'voter-response', id, round: 0, granted: rank === 0, generation, led, leftMs })

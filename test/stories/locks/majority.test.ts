@@ -5,6 +5,22 @@ import { connect, openNode } from '../../../src/index.ts'
 import { runVirtual } from '../../../src/tools/virtual/world.ts'
 import { inRack, urlOf } from '../../support/rack.ts'
 
+test.each(['abc', 'abcde'])(
+  'the far processes %s ask for a free lock at once: one has it after six round trips, and the others follow',
+  (names) =>
+    inRack({}, async (rack) => {
+      rack.spread(300)
+      await rack.named(names)
+      for (let round = 0; round < 5; round++) {
+        await sleep(5_000)
+        const beganAtMs = performance.now()
+        const take = (name: string): Promise<number> =>
+          rack.node(name).withLock('job', () => performance.now() - beganAtMs, { timeoutMs: names.length * 1_500 })
+        expect(Math.min(...(await Promise.all(names.split('').map(take))))).toBeLessThan(6 * 300)
+      }
+    }),
+)
+
 test.each([false, true])(
   'a voter has forgotten a held lock, with a later one: %s; it grants the lease again',
   (hasLater) =>
