@@ -25,7 +25,7 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
     case 'transfers':
       return Promise.all(BALLS.map((_, ball) => tellTransfers(teller, ball)))
     case 'alter after deletes':
-      return tellAlterAfterDeletes(teller)
+      return Promise.all([tellAlterAfterDeletes(teller), tellAlterAfterAbandonedDeletes(teller)])
     case 'flag':
       return Promise.all([tellFlag(teller, 'flags', {}), tellFlag(teller, 'r1w3', { r: 1, w: 3 })])
     case 'session':
@@ -72,15 +72,18 @@ async function tellFlag(teller: Teller, name: string, options: MapOptions<number
   await teller.inRounds(play)
 }
 
+function abortedAtOnce(write: (signal: AbortSignal) => Promise<unknown>): Promise<unknown> {
+  const controller = new AbortController()
+  const written = write(controller.signal)
+  controller.abort()
+  return written
+}
+
 /** A write that is aborted at once can stay on one replica. Once a read has returned it, no later read returns the value before it. */
 function tellAbandonedWrite(teller: Teller): Promise<void> {
   const drafts = (store: Store): ReplicatedMap<string> => store.map<string>('drafts')
-  const abandon = (store: Store, key: string): Promise<unknown> => {
-    const controller = new AbortController()
-    const written = drafts(store).set(key, 'new', { signal: controller.signal })
-    controller.abort()
-    return written
-  }
+  const abandon = (store: Store, key: string): Promise<unknown> =>
+    abortedAtOnce((signal) => drafts(store).set(key, 'new', { signal }))
   return teller.inRounds(async (round) => {
     const [key, callers] = [`draft-${round}`, teller.stage.callers()]
     const inTurn = [...callers, ...callers].slice(round % callers.length).slice(0, callers.length)
@@ -221,34 +224,60 @@ async function tellAlterAndDrop(teller: Teller): Promise<void> {
     await expect('second', 'a drop and a set')
 }
 
-/** Keys are deleted while a replica is away. As soon as it is back, the map is altered to read from any one replica. */
+const NOTES = ['a', 'b', 'c', 'd']
+
+async function fillNotes(teller: Teller, name: string): Promise<boolean> {
+  const entries = NOTES.map((key) => [key, 'note'] as const)
+  return (await teller.call(`${name}.setMany`, (store) => store.map(name).setMany(entries))).isOk
+}
+
+/** Keys are deleted while a replica is away. As soon as it is back, the map is altered. */
 async function tellAlterAfterDeletes(teller: Teller): Promise<void> {
-  const { callers, site } = teller.stage
-  const notes = (store: Store): ReplicatedMap<string> => store.map<string>('notes')
+  const { callers } = teller.stage
   const reached = ({ machine, store }: Caller): number => {
     const members = machine.run(() => store.members())
     return members.filter(({ state }) => state === 'reachable').length / members.length
   }
-  const keys = ['a', 'b', 'c', 'd']
-  const filled = await teller.call('notes.setMany', (store) => notes(store).setMany(keys.map((key) => [key, 'note'])))
-  if (!filled.isOk) return
+  if (!(await fillNotes(teller, 'notes'))) return
   const inMajority = (): Caller | undefined => callers().find((caller) => reached(caller) > 0.5 && reached(caller) < 1)
   while (teller.leftMs > 2_000 && inMajority() === undefined) await sleep(250)
   await sleep(Math.min(teller.leftMs, 300))
   const deleted: string[] = []
   const deleter = inMajority()
-  for (const key of keys.slice(1))
-    if ((await teller.call(`notes.delete(${key})`, (store) => notes(store).delete(key), deleter)).isOk)
+  for (const key of NOTES.slice(1))
+    if ((await teller.call(`notes.delete(${key})`, (store) => store.map('notes').delete(key), deleter)).isOk)
       deleted.push(key)
   while (teller.leftMs > 0 && callers().some((caller) => reached(caller) < 1)) await sleep(25)
+  await alterAndRead(teller, 'notes', deleted)
+}
+
+/** A read spreads an aborted delete to a write quorum. The last replica lacks it, although it was never away and has nothing to catch up on. */
+async function tellAlterAfterAbandonedDeletes(teller: Teller): Promise<void> {
+  if (!(await fillNotes(teller, 'memos'))) return
+  const [deleter] = teller.stage.callers()
+  const deleted: string[] = []
+  for (const key of NOTES.slice(1)) {
+    const abandon = (store: Store): Promise<unknown> =>
+      abortedAtOnce((signal) => store.map('memos').delete(key, { signal }))
+    await teller.call(`memos.delete(${key}), aborted`, abandon, deleter)
+    await sleep(20)
+    const told = await teller.call(`memos.get(${key})`, (store) => store.map('memos').get(key), deleter)
+    if (told.isOk && told.value === undefined) deleted.push(key)
+  }
+  await alterAndRead(teller, 'memos', deleted)
+}
+
+/** Alters the map to read from any one replica. Every process then finds the first key, and none of the deleted ones. */
+async function alterAndRead(teller: Teller, name: string, deleted: readonly string[]): Promise<void> {
+  const { callers, site } = teller.stage
   const alter = (store: Store): Promise<unknown> =>
-    store.alterKeyspace('notes', { r: 1, w: 3 }, { signal: AbortSignal.timeout(5_000) })
-  await teller.call('alterKeyspace(notes)', alter)
+    store.alterKeyspace(name, { r: 1, w: 3 }, { signal: AbortSignal.timeout(5_000) })
+  await teller.call(`alterKeyspace(${name})`, alter)
   const check = async (caller: Caller): Promise<void> => {
     const isBehindRemoval = site.isBehindRemoval(caller)
-    const told = await teller.call('notes.getMany', (store) => notes(store).getMany(['a', ...deleted]), caller)
+    const told = await teller.call(`${name}.getMany`, (store) => store.map(name).getMany(['a', ...deleted]), caller)
     const found = told.isOk && told.value.errors.size === 0 ? [...told.value.keys()].join() : 'a'
-    const what = `after an alter, ${caller.name} finds [${found}] of a kept key a and the deleted keys ${deleted.join()}`
+    const what = `after an alter of ${name}, ${caller.name} finds [${found}] of a kept key a and the deleted keys ${deleted.join()}`
     if (found !== 'a') teller.report('seen/redefined', what, isBehindRemoval && 'removed')
   }
   await Promise.all(callers().map(check))
