@@ -204,22 +204,29 @@ export class Run {
     return controller.isDone && pods.all.every((pod) => pod.isGone || rests(pod))
   }
 
-  /** Reads the keys of a map from all their replicas, or at the map's own level where that fails. */
+  /** Reads the keys of a map. On narrow links, large values are read one after the other, since all at once can outlast a timeout. */
   async #readAll(pod: Pod, map: string): Promise<readonly Operation[]> {
-    const read = async (keys: readonly string[], how: object): Promise<readonly Operation[]> => {
+    const { setting, steps } = this.#site.plan
+    const isLarge = (key: string): boolean =>
+      setting.bytesPerMs !== undefined &&
+      steps.some((step) => 'keys' in step && step.bytes !== undefined && step.keys.includes(key))
+    const keys = this.#keysOf(map)
+    const reads: Operation[] = []
+    for (const some of [keys.filter((key) => !isLarge(key)), ...keys.filter(isLarge).map((key) => [key])])
+      reads.push(...(await this.#read(pod, map, some)))
+    return reads
+  }
+
+  /** Reads these keys from all their replicas, or at the map's own level where that fails. */
+  async #read(pod: Pod, map: string, keys: readonly string[]): Promise<readonly Operation[]> {
+    const read = async (some: readonly string[], how: object): Promise<readonly Operation[]> => {
       if (pod.node === undefined) return []
-      const made = this.calls.make(callerOf(pod), { kind: 'get', by: 0, map, keys, ...how }, { isNoted: false })
+      const made = this.calls.make(callerOf(pod), { kind: 'get', by: 0, map, keys: some, ...how }, { isNoted: false })
       return (await Promise.race([made, sleep(CALL_MS, [])])).filter(({ outcome }) => outcome === 'ok')
     }
-    const keys = this.#keysOf(map)
     const first = this.#site.plan.maps[map]?.mode === 'ap' ? await read(keys, { level: 'all' }) : []
-    return [
-      ...first,
-      ...(await read(
-        keys.filter((key) => first.every((one) => one.key !== key)),
-        {},
-      )),
-    ]
+    const unread = keys.filter((key) => first.every((one) => one.key !== key))
+    return [...first, ...(await read(unread, {}))]
   }
 
   /** A key that cannot be read is looked for on the disks. So is every key if there are several clusters. */
