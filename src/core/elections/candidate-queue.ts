@@ -6,8 +6,8 @@
  * candidate by a few turns at most, and safety does not depend on it.
  *
  * A handover is quick only if a majority has the same candidate first. The candidates of a burst reach each voter in another
- * order, so they are sorted by their ids. Far voters do not see a burst, since each hears its own process long before the others.
- * Their votes then split, and after that they sort all waiters.
+ * order, so they are sorted by their ids. A far voter hears its own process long before the others, but as a rule hears all
+ * of them before it votes. So a burst lasts as long as its vote is free.
  */
 import { BURST_GAP_MS, TURN_MS, TURN_MS_MAX, TURN_ROUND_TRIPS } from '../model/leases/timing.ts'
 import type { Address } from '../protocol/step.ts'
@@ -40,23 +40,23 @@ export class CandidateQueue {
   readonly #reactions = new Map<Address, Reaction>()
 
   /** A candidate asks. Returns how long it has to wait for its turn. */
-  asked(waiter: Waiter, nowMs: number): number {
+  asked(waiter: Waiter, isVoteFree: boolean, nowMs: number): number {
     this.#silent.delete(waiter.proposer)
     const reaction = this.#reactions.get(waiter.from)
     if (reaction?.awaited?.proposer === waiter.proposer) {
       reaction.tookMs = nowMs - reaction.awaited.sinceMs
       reaction.awaited = undefined
     }
-    return Math.max(0, this.#turnsFromMs + this.turnInMs(this.#place(waiter, nowMs)) - nowMs)
+    return Math.max(0, this.#turnsFromMs + this.turnInMs(this.#place(waiter, isVoteFree, nowMs)) - nowMs)
   }
 
   /** Returns the rank of the waiter. */
-  #place(waiter: Waiter, nowMs: number): number {
+  #place(waiter: Waiter, isVoteFree: boolean, nowMs: number): number {
     const waiters = this.#waiters
     const known = waiters.find(({ proposer }) => proposer === waiter.proposer)
     if (known !== undefined) return waiters.indexOf(Object.assign(known, waiter))
     if (nowMs > this.#burstEndsAtMs) this.#burst++
-    this.#burstEndsAtMs = nowMs + BURST_GAP_MS
+    this.#burstEndsAtMs = isVoteFree ? Infinity : nowMs + BURST_GAP_MS
     const rank = waiters.findLastIndex(({ burst, proposer }) => burst < this.#burst || proposer < waiter.proposer) + 1
     waiters.splice(rank, 0, { ...waiter, burst: this.#burst })
     if (waiters.length > WAITERS_MAX) waiters.pop()
@@ -79,9 +79,8 @@ export class CandidateQueue {
     this.#turnsFromMs = this.#burstEndsAtMs = -Infinity
   }
 
-  /** The lease has ended early. Returns the waiters in the order of their turns. The loser of a vote stays among them. */
-  resigned(by: 'leader' | 'loser', nowMs: number): readonly Waiter[] {
-    if (by === 'loser') this.#waiters.sort((one, other) => one.proposer - other.proposer)
+  /** The lease has ended early. Returns the waiters in the order of their turns. The loser of a vote keeps its place. */
+  resigned(nowMs: number): readonly Waiter[] {
     this.#turnsFromMs = nowMs
     this.#burstEndsAtMs = -Infinity
     this.#silent.clear()

@@ -416,9 +416,9 @@ export class ElectionVoter {
     }
     const group = this.#groupOf(request.group, record)
     group.usedAtMs = at.nowMs
-    // Remembers the candidate even if it would vote for it: another one can win, and resign later.
-    const turnInMs = group.line.asked({ from: at.from, id: request.id, proposer: request.proposer }, at.nowMs)
     const would = group.voter.would(request, record, at.nowMs)
+    // Remembers the candidate even if it would vote for it: another one can win, and resign later.
+    const turnInMs = group.line.asked({ from: at.from, id: request.id, proposer: request.proposer }, would, at.nowMs)
     return this.#answer(request, record, { granted: would && turnInMs === 0, turnInMs }, at)
   }
 
@@ -477,8 +477,7 @@ export class ElectionVoter {
     const group = this.#groupOf(request.group, record)
     if (!group.voter.resign(request, record, nowMs)) return
     const { generation, led } = record
-    const waiters = group.line.resigned(led?.generation === request.generation ? 'leader' : 'loser', nowMs)
-    for (const [rank, { from, id, proposer }] of waiters.entries()) {
+    for (const [rank, { from, id, proposer }] of group.line.resigned(nowMs).entries()) {
       if (proposer === request.proposer) continue
       const leftMs = group.line.turnInMs(rank)
       step.send(from, { kind: 'voter-response', id, round: 0, granted: rank === 0, generation, led, leftMs })

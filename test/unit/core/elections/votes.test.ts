@@ -142,11 +142,10 @@ describe('a voter', () => {
   })
 
   test.for([2, 3])(
-    "a leader's resignation: refused candidates are told once, and %i, which asked first, campaigns first",
+    'a resignation: refused candidates are told once, and %i, which asked first, campaigns first',
     (first) => {
       const bench = new Bench()
       bench.ask(vote(1))
-      bench.ask(renew(1))
       const [one, other] = [preVote(first), preVote(5 - first)]
       bench.ask(one, first)
       bench.monoMs += 11
@@ -165,7 +164,6 @@ describe('a voter', () => {
     (order) => {
       const bench = new Bench()
       bench.ask(vote(1))
-      bench.ask(renew(1))
       for (const id of order) bench.ask(preVote(Number(id)), Number(id))
       expect(bench.sent({ kind: 'resign', ...head(), generation: 1, proposer: 1 }).map(({ to }) => to)).toEqual([
         2, 3, 4,
@@ -174,16 +172,20 @@ describe('a voter', () => {
   )
 
   test.for(['234', '432', '342'])(
-    'candidates that arrive one by one as %s: have the same order at every voter once a loser has resigned',
+    'candidates that arrive one by one as %s while the vote is free: have the same order at every voter, behind older ones',
     (order) => {
       const bench = new Bench()
+      const resign = (generation: number): number[] =>
+        bench.sent({ kind: 'resign', ...head(), generation, proposer: 1 }).map(({ to }) => to)
       bench.ask(vote(1))
+      bench.ask(preVote(9), 9)
+      resign(1)
       for (const id of order) {
         bench.monoMs += 150
         bench.ask(preVote(Number(id)), Number(id))
       }
-      const told = bench.sent({ kind: 'resign', ...head(), generation: 1, proposer: 1 })
-      expect(told.map(({ to }) => to)).toEqual([2, 3, 4])
+      bench.ask(vote(2))
+      expect(resign(2)).toEqual([9, 2, 3, 4])
     },
   )
 
