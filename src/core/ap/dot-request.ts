@@ -233,6 +233,8 @@ export class DotRequest {
   #askAnother(position: number, turn: Turn): void {
     this.#write.failed |= 1 << position
     this.#write.refusedForGood |= 1 << position
+    // It may refuse copies of the request too, and these refusals must not count for the record that it gets later.
+    this.#write.round++
     this.#incarnation = this.#asks = 0
     this.send(turn)
   }

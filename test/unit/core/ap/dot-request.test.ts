@@ -1,5 +1,6 @@
 /** The request for a dot: what becomes of a write whose coordinating replica stops, abstains or is silent. */
 import { expect, test } from 'vitest'
+import type { QuorateError } from '../../../../src/core/base/errors.ts'
 import { REVISION } from '../../../../src/core/protocol/features.ts'
 import type { Now, Step } from '../../../../src/core/protocol/step.ts'
 import { HostedCoordinator, sentBy, WALL_MS, type Sent } from '../host.ts'
@@ -26,10 +27,10 @@ test.for([
 })
 
 /** An update whose orderer is the first replica of its key. */
-function updating(): { host: HostedCoordinator; orderer: number; call: () => Step } {
+function updating(options: { readonly w?: number } = {}): { host: HostedCoordinator; orderer: number; call: () => Step } {
   const host = new HostedCoordinator()
   for (const replica of [0, 1, 2]) host.meet(replica, { incarnation: 100 + replica })
-  const keyspace = host.keyspaceOf('carts', { mode: 'ap' })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap', ...options })
   const orderer = keyspace.listOf('k').replicas[0] as number
   const value = new Uint8Array(1)
   const call = (): Step =>
@@ -44,6 +45,32 @@ test('an orderer that abstains: the update asks the next replica', () => {
   const next = sentBy(host.respond(request, { kind: 'refused', round: 0, code: 'abstains', detail: '' }))
   expect(next).toMatchObject([{ message: { kind: 'assign', again: false } }])
   expect([request.to, next[0]?.to === orderer, host.results]).toEqual([orderer, false, []])
+})
+
+/** The orderer has abstained from an update at W = 3, and the next replica has given it a dot. Both others are asked to store it. */
+function stoodIn(): { host: HostedCoordinator; request: Sent; atOrderer: Sent; atThird: Sent } {
+  const { host, orderer, call } = updating({ w: 3 })
+  for (const replica of [0, 1, 2]) host.coordinator.peers.announced(replica, REVISION)
+  const [request] = sentBy(call()) as [Sent]
+  const [next] = sentBy(host.respond(request, { kind: 'refused', code: 'abstains', detail: '' })) as [Sent]
+  const writes = sentBy(host.respond(next, { kind: 'assigned', actor: 100 + next.to, counter: 1, floor: 0 }))
+  const [atOrderer, atThird] = writes[0]?.to === orderer ? writes : writes.toReversed()
+  return { host, request, atOrderer: atOrderer as Sent, atThird: atThird as Sent }
+}
+
+test('an orderer that has abstained refuses a copy of that request too: it still counts for the write', () => {
+  const { host, request, atOrderer, atThird } = stoodIn()
+  host.respond(request, { kind: 'refused', code: 'not-current', detail: '' })
+  for (const write of [atOrderer, atThird]) host.respond(write, { kind: 'written' })
+  expect(host.results).toMatchObject([{ receipt: { reached: 3 } }])
+})
+
+test('an orderer that has abstained stores a write that fails: the error says that it has answered', () => {
+  const { host, atOrderer, atThird } = stoodIn()
+  host.respond(atOrderer, { kind: 'written' })
+  host.respond(atThird, { kind: 'refused', code: 'storage-full', detail: '' })
+  const [{ replicas }] = host.results as [QuorateError]
+  expect(Object.values(replicas ?? {})).toEqual(['answered', 'answered', 'refused: storage-full'])
 })
 
 test.for([
