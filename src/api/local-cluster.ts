@@ -2,7 +2,6 @@
  * A cluster inside this process, for development and tests: real replicas over loopback WebSockets, with injected network and
  * machine faults.
  */
-import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { invalid, QuorateError } from '../core/base/errors.ts'
 import { checkObject, checkTexts, shown } from '../core/base/shape.ts'
@@ -10,6 +9,7 @@ import { checkFields, CORE_FIELDS, type CoreOptions } from '../core/model/option
 import { checkDataDir } from '../runtime/storage/disk/level-directory.ts'
 import { until } from '../runtime/system/until.ts'
 import { LinkFaults } from '../runtime/transport/faults.ts'
+import { reserveRandomPort, type ReservedPort } from '../runtime/transport/reserved-port.ts'
 import { checked } from './calls/call-options.ts'
 import { Client, connect } from './node/client.ts'
 import type { NodeOptions } from './node/node-options.ts'
@@ -50,6 +50,7 @@ export class LocalCluster {
   readonly #nodes: Map<string, Node>
   readonly #optionsOf: (id: string) => NodeOptions
   readonly #urls: Readonly<Record<string, string>>
+  readonly #ports: ReservedPort[]
   /** The replicas that partitions hide from each process, by the id of the replica or client. */
   readonly #apart = new Map<string, readonly string[]>()
   #isClosed = false
@@ -59,12 +60,14 @@ export class LocalCluster {
     readonly nodes: Map<string, Node>
     readonly faults: LinkFaults
     readonly urls: Readonly<Record<string, string>>
+    readonly ports: ReservedPort[]
     readonly optionsOf: (id: string) => NodeOptions
   }) {
     this.store = parts.store
     this.#nodes = parts.nodes
     this.#faults = parts.faults
     this.#urls = parts.urls
+    this.#ports = parts.ports
     this.#optionsOf = parts.optionsOf
   }
 
@@ -176,7 +179,7 @@ export class LocalCluster {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.store.close()
-    await Promise.all([...this.#nodes.values()].map((node) => node.close()))
+    await closeAll(this.#nodes, this.#ports)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -235,34 +238,52 @@ async function start(options: LocalClusterOptions): Promise<LocalCluster> {
   })
   const faults = new LinkFaults()
   const nodes = new Map<string, Node>()
+  const ports: ReservedPort[] = []
   try {
-    for (const id of ids) nodes.set(id, await openSomewhere(optionsOf(id), faults))
+    for (const id of ids) {
+      const { node, reserved } = await openSomewhere(optionsOf(id), faults)
+      nodes.set(id, node)
+      ports.push(reserved)
+    }
     const urls = Object.fromEntries([...nodes].map(([id, node]) => [id, node.url]))
     for (const node of nodes.values()) node.dialPeers(urls)
     const members = Object.fromEntries(ids.map((id) => [id, { url: urls[id] as string, zone: zoneOf(id) }]))
     const store = await connect({ ...core, id: STORE, replicas: members, ...(secret !== undefined && { secret }) })
-    const cluster = new LocalCluster({ store, nodes, faults, urls, optionsOf })
+    const cluster = new LocalCluster({ store, nodes, faults, urls, ports, optionsOf })
     await untilConnected([...nodes.values()])
     return cluster
   } catch (error) {
-    await Promise.all([...nodes.values()].map((node) => node.close()))
+    await closeAll(nodes, ports)
     throw error
   }
 }
 
 /** The number of random ports to try for a replica. */
 const PORT_TRIES = 100
-/** Below the ephemeral ports, so that a restarted replica finds its port free. */
-const PORTS = { from: 10_000, to: 20_000 } as const
 
-async function openSomewhere(options: NodeOptions, faults: LinkFaults): Promise<Node> {
-  for (let triesLeft = PORT_TRIES; ; triesLeft--) {
+async function openSomewhere(
+  options: NodeOptions,
+  faults: LinkFaults,
+): Promise<{ readonly node: Node; readonly reserved: ReservedPort }> {
+  for (let tries = 0; tries < PORT_TRIES; tries++) {
+    const reserved = await reserveRandomPort()
+    if (reserved === undefined) continue
     try {
-      return await prepareNode({ ...options, listen: { port: randomInt(PORTS.from, PORTS.to) } }, faults)
+      return { node: await prepareNode({ ...options, listen: { port: reserved.port } }, faults), reserved }
     } catch (error) {
+      reserved.release()
       const cause = error instanceof Error ? (error.cause as NodeJS.ErrnoException | undefined) : undefined
-      if (cause?.code !== 'EADDRINUSE' || triesLeft === 0) throw error
+      if (cause?.code !== 'EADDRINUSE') throw error
     }
+  }
+  throw invalid(`replica ${options.id} has found no free port in ${PORT_TRIES} tries: close other local clusters`)
+}
+
+async function closeAll(nodes: ReadonlyMap<string, Node>, ports: ReservedPort[]): Promise<void> {
+  try {
+    await Promise.all([...nodes.values()].map((node) => node.close()))
+  } finally {
+    for (const port of ports.splice(0)) port.release()
   }
 }
 

@@ -27,7 +27,11 @@ test.for([
 })
 
 /** An update whose orderer is the first replica of its key. */
-function updating(options: { readonly w?: number } = {}): { host: HostedCoordinator; orderer: number; call: () => Step } {
+function updating(options: { readonly w?: number } = {}): {
+  host: HostedCoordinator
+  orderer: number
+  call: () => Step
+} {
   const host = new HostedCoordinator()
   for (const replica of [0, 1, 2]) host.meet(replica, { incarnation: 100 + replica })
   const keyspace = host.keyspaceOf('carts', { mode: 'ap', ...options })
