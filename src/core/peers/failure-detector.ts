@@ -67,6 +67,7 @@ export class FailureDetector {
   /** The pauses of this process since the last ping. */
   #forgivenMs = 0
   #restMs = 0
+  #isClosed = false
 
   constructor({ replicas, heartbeatMs }: FailureDetectorOptions) {
     this.heartbeatMs = heartbeatMs
@@ -162,9 +163,14 @@ export class FailureDetector {
     this.#forgivenMs = 0
   }
 
+  /** No more ticks will come, so their absence is no pause. */
+  close(): void {
+    this.#isClosed = true
+  }
+
   /** Whether requests can be sent to the replica: its state is `reachable` or `late`. */
   usable(replica: number, nowMs: number): boolean {
-    return nowMs < this.usableUntilMs(replica)
+    return this.#withoutPause(nowMs) < this.usableUntilMs(replica)
   }
 
   /** When the replica is given up unless it answers. */
@@ -176,15 +182,23 @@ export class FailureDetector {
 
   /** Whether an unreachable replica is likely to answer soon. */
   expected(replica: number, nowMs: number): boolean {
-    return nowMs < (this.#expectedUntil[replica] as number) && !this.usable(replica, nowMs)
+    return this.#withoutPause(nowMs) < (this.#expectedUntil[replica] as number) && !this.usable(replica, nowMs)
   }
 
   state(replica: number, nowMs: number): Reachability {
+    const atMs = this.#withoutPause(nowMs)
     if (this.usable(replica, nowMs)) {
-      return nowMs - (this.#reachedAt[replica] as number) < 1.5 * this.heartbeatMs + this.#restMs ? 'reachable' : 'late'
+      return atMs - (this.#reachedAt[replica] as number) < 1.5 * this.heartbeatMs + this.#restMs ? 'reachable' : 'late'
     }
-    const isHeard = nowMs - (this.#heardAt[replica] as number) < this.silenceMsMax && !this.#unheard.has(replica)
+    const isHeard = atMs - (this.#heardAt[replica] as number) < this.silenceMsMax && !this.#unheard.has(replica)
     return isHeard ? 'one-way' : 'unreachable'
+  }
+
+  /** The time without a pause that `check` has yet to forgive. A program can ask for a state before the first tick after its pause. */
+  #withoutPause(nowMs: number): number {
+    const gapMs = nowMs - this.#checkedAt
+    const isPause = gapMs > this.heartbeatMs && gapMs < Infinity && !this.#isClosed
+    return isPause ? this.#checkedAt + this.heartbeatMs / 2 : nowMs
   }
 }
 

@@ -101,7 +101,9 @@ describe('who is expected', () => {
   test('at the start all replicas, for two heartbeats; then none that has not answered', () => {
     const subject = detector()
     subject.check(1_000)
-    expect(expected(subject, [1_000, 1_199, 1_200])).toEqual([true, true, false])
+    expect(expected(subject, [1_000])).toEqual([true])
+    subject.check(1_100)
+    expect(expected(subject, [1_199, 1_200])).toEqual([true, false])
   })
 
   test('behind a new link: for two heartbeats, until it answers; behind a lost one not at all', () => {
@@ -165,17 +167,35 @@ describe('a pause of this process', () => {
 
   test('is not blamed on those that were reachable: only half a heartbeat of it counts', () => {
     const subject = running(2_000)
-    expect(subject.usable(0, 9_000)).toBe(false)
     subject.check(9_000)
-    expect(statesOf(subject, [9_000, 9_099, 9_100, 9_149])).toEqual(['reachable', 'reachable', 'late', 'late'])
+    expect(statesOf(subject, [9_000, 9_099])).toEqual(['reachable', 'reachable'])
+    subject.check(9_100)
+    expect(statesOf(subject, [9_100, 9_149])).toEqual(['late', 'late'])
     expect(subject.usable(0, 9_150)).toBe(false)
+  })
+
+  test.for([2_101, 2_160, 9_000])('until %d: gives the same states before the next check as after it', (nowMs) => {
+    const subject = running(2_000)
+    subject.heard(1, 2_000)
+    const states = (): unknown[] => [0, 1].flatMap((at) => [subject.state(at, nowMs), subject.expected(at, nowMs)])
+    const before = states()
+    subject.check(nowMs)
+    expect([before, states()]).toEqual([['reachable', false, 'one-way', true], before])
+  })
+
+  test('is none once the store has closed', () => {
+    const subject = running(2_000)
+    subject.close()
+    expect(subject.state(0, 9_000)).toBe('unreachable')
   })
 
   test('is not blamed on those that were heard only, either', () => {
     const subject = running(2_000)
     subject.heard(1, 2_000)
     subject.check(9_000)
-    expect([9_000, 9_149, 9_150].map((nowMs) => subject.state(1, nowMs))).toEqual(['one-way', 'one-way', 'unreachable'])
+    expect(subject.state(1, 9_000)).toBe('one-way')
+    subject.check(9_100)
+    expect([9_149, 9_150].map((nowMs) => subject.state(1, nowMs))).toEqual(['one-way', 'unreachable'])
   })
 
   test.for([
@@ -192,6 +212,7 @@ describe('a pause of this process', () => {
     const subject = running(2_000)
     subject.check(9_000)
     subject.answered(0, 9_001, 9_002)
+    subject.check(9_100)
     expect(statesOf(subject, [9_150, 9_151, 9_200])).toEqual(['reachable', 'late', 'late'])
   })
 
