@@ -38,6 +38,14 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     tests: RECOVERY,
   },
   {
+    name: 'unnamed-predecessor-unnoticed',
+    file: 'core/recovery/recovery.ts',
+    before: 'answer.hadAnother && !this.#found.hasPredecessor',
+    after: '(false as boolean) && !this.#found.hasPredecessor',
+    breaks: 'a replica learns of a lost disk, also if its boot counter has passed that of its predecessor',
+    tests: RECOVERY,
+  },
+  {
     name: 'change-raises-no-counter',
     file: 'core/replica/changes.ts',
     before: 'tombstoneGc.changed(change, before)\n    this.#parts.replica.recovery.recordsChanged()',

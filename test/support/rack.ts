@@ -116,6 +116,12 @@ export class Rack {
     this.#world.network.reset(({ from, to }) => from === one && to === other)
   }
 
+  /** Refuses the connections that a machine opens, as before its sidecar has started, until the result is called. */
+  refuseOutgoing(name: string): () => void {
+    this.#world.ports.refused.add(name)
+    return () => void this.#world.ports.refused.delete(name)
+  }
+
   forgetConnections(name: string): void {
     this.#world.network.forget(({ from }) => from === name)
   }

@@ -384,6 +384,9 @@ export class Recovery {
     if (peer === undefined || this.#found.isOlderCopy || answer.to !== incarnation || !peer.isNext(answer)) return
     this.#history.learn(answer.acceptor.boots, step, index)
     if (!this.#compare(answer.before, index, step)) return
+    // A peer remembers only the incarnation with the highest boot counter, and this one may have passed its predecessor's by now.
+    if (answer.hadAnother && !this.#found.hasPredecessor && !this.#self.isFirst)
+      this.#learnOfIncarnation(NO_BOOT, index, step)
     peer.answered(answer, {
       incarnation,
       recoveryEpoch: this.#config.acceptorRecovery.recoveryEpoch,
@@ -440,16 +443,19 @@ export class Recovery {
       this.#reportOlderCopy('newer data of this replica exists', index, step)
       return false
     }
-    if (!isNews && !isLater) return true
-    const above = isLater ? before.bootCounter + 1 : bootCounter
+    if (isNews || isLater) this.#learnOfIncarnation(before, index, step)
+    return true
+  }
+
+  /** A peer knows an earlier incarnation, or a higher boot counter of one. `NO_BOOT` stands for one that it cannot name. */
+  #learnOfIncarnation(before: BootRecord, index: number, step: Step): void {
+    const { bootCounter, past } = this.#self
+    const above = Math.max(bootCounter, before.bootCounter + 1)
     this.#persist({ ...this.#self, bootCounter: above, past: withPastIncarnation(past, before.incarnation) }, step)
     this.#acceptorQuorum.begin(above, step)
-    if (isNews)
-      this.#beginRecovery(
-        `${nameIn(this.#config.membership, index)} knows an earlier incarnation, whose data is missing here`,
-        step,
-      )
-    return true
+    if (past.includes(before.incarnation)) return
+    const peer = nameIn(this.#config.membership, index)
+    this.#beginRecovery(`${peer} knows an earlier incarnation, whose data is missing here`, step)
   }
 
   /** Data was lost: every registered keyspace has to be recovered. */

@@ -207,6 +207,14 @@ describe('a replica without data', () => {
     expect(bench.replica.standing.mayRead(definition, false)).toBe(true)
   })
 
+  test("its boot counter has passed its predecessor's, whom a peer can no longer name: it recovers all the same", () => {
+    const bench = new Bench()
+    bench.open(true)
+    for (const peer of [1, 2]) bench.told(peer, { ...BOOT, bootCounter: 1 }, { hadAnother: true })
+    expect(bench.refusal('read')).toBe('catching-up')
+    expect(bench.self).toMatchObject({ isRecovering: true, isFirst: false })
+  })
+
   test('and without keyspaces: calls itself in sync only once all others have answered', () => {
     const bench = new Bench()
     bench.told(1, NONE)
