@@ -192,7 +192,10 @@ export class DotRequest {
     if (position !== this.#position) return
     const write = this.#write
     write.failed |= 1 << position
-    if (this.#isSearching) return this.#search(turn)
+    if (this.#isSearching) {
+      this.#ignoreEarlierRefusals()
+      return this.#search(turn)
+    }
     if (code === 'other-life') {
       this.#mayBeUnanswered = true
       this.#asks++
@@ -233,10 +236,14 @@ export class DotRequest {
   #askAnother(position: number, turn: Turn): void {
     this.#write.failed |= 1 << position
     this.#write.refusedForGood |= 1 << position
-    // It may refuse copies of the request too, and these refusals must not count for the record that it gets later.
-    this.#write.round++
+    this.#ignoreEarlierRefusals()
     this.#incarnation = this.#asks = 0
     this.send(turn)
+  }
+
+  /** The replica that was asked may refuse copies of the request too. That must not count for the record that it gets later. */
+  #ignoreEarlierRefusals(): void {
+    this.#write.round++
   }
 
   /** The orderer will claim its task back only from a replica that takes part in handovers. */

@@ -77,6 +77,21 @@ test('an orderer that has abstained stores a write that fails: the error says th
   expect(Object.values(replicas ?? {})).toEqual(['answered', 'answered', 'refused: storage-full'])
 })
 
+test('a retry asks the replicas in turn for its write, and one refuses twice: it still counts for the write', () => {
+  const host = new HostedCoordinator()
+  for (const replica of [0, 1, 2]) host.meet(replica, { incarnation: 100 + replica })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap', w: 3 })
+  const operation = { at: 1, op: 1, coordinatingIncarnation: 99 }
+  const call = { kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1), operation } as const
+  const refusal = { kind: 'refused', code: 'too-late', detail: '' }
+  const [request] = sentBy(host.call(call)) as [Sent]
+  const [next] = sentBy(host.respond(request, refusal)) as [Sent]
+  const writes = sentBy(host.respond(next, { kind: 'assigned', actor: 99, counter: 1, floor: 0 }))
+  host.respond(request, refusal)
+  for (const write of writes) host.respond(write, { kind: 'written' })
+  expect(host.results).toMatchObject([{ receipt: { reached: 3 } }])
+})
+
 test.for([
   ['has another version', 'not-current', REVISION],
   ['abstains beside replicas of 0.5.0', 'abstains', 1],
