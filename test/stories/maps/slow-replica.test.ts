@@ -71,6 +71,17 @@ async function slowestOf(rack: Rack, { count, everyMs, level }: { count: number;
 const lostOf = (rack: Rack): number =>
   ['a', 'b', 'c'].reduce((sum, name) => sum + (rack.node(name).health().lostUpdates?.['carts'] ?? 0), 0)
 
+test('a member goes silent, and then the caller stalls for eight seconds: it waits no longer for the member than without a stall', () =>
+  inThree(async (rack) => {
+    rack.cutOff('c')
+    await sleep(600)
+    await stall(rack, 'a', 8_000)
+    await sleep(2_000)
+    const beganAtMs = performance.now()
+    const end = await endOf(onCarts(rack, 'a', (carts) => carts.set('k', [], { level: 'all' })))
+    expect([end?.code, performance.now() - beganAtMs < 100]).toEqual(['QUORATE_UNAVAILABLE', true])
+  }))
+
 describe('a process stalls for three seconds', () => {
   test('updates that begin meanwhile: all succeed, and count', () =>
     inThree(async (rack) => {
