@@ -211,6 +211,8 @@ const FIELDS: readonly string[] = ['replicas', 'zones', 'dataDir', 'secret', ...
 /**
  * Starts a cluster of real replicas inside this process, for development and tests. The replicas talk to each other over
  * WebSockets on the loopback interface. The call resolves once every replica can reach all the others.
+ *
+ * Each replica occupies two random ports between 10,000 and 20,000 until the cluster is closed, so tests can run in parallel.
  */
 export function startLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
   return opening(options, start)

@@ -21,6 +21,7 @@ export interface ReservedPort {
 export async function reserveRandomPort(): Promise<ReservedPort | undefined> {
   const port = 2 * randomInt(PORTS.from / 2, PORTS.to / 2)
   const guard = createServer((socket) => socket.destroy())
+  guard.on('error', () => {})
   try {
     await once(guard.listen({ host: '127.0.0.1', port: port + 1, exclusive: true }), 'listening')
   } catch (error) {
