@@ -7,7 +7,7 @@
  *
  * A handover is quick only if a majority has the same candidate first. The candidates of a burst reach each voter in another
  * order, so they are sorted by their ids. A far voter hears its own process long before the others, but as a rule hears all
- * of them before it votes. So a burst lasts as long as its vote is free.
+ * of them before it votes. So a burst that begins while this voter's vote is free lasts until a candidate wins or resigns.
  */
 import { BURST_GAP_MS, TURN_MS, TURN_MS_MAX, TURN_ROUND_TRIPS } from '../model/leases/timing.ts'
 import type { Address } from '../protocol/step.ts'
