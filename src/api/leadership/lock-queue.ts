@@ -31,6 +31,8 @@ export interface LockSetting extends SeatSetting {
   /** The queues of this store, by the name of their lock. */
   readonly queues: Map<string, LockQueue>
   readonly reach: () => Reach
+  /** Aborts once the store has closed, which ends its seats without an event. */
+  readonly closed: AbortSignal
   /** Calls back when a replica refuses this process, until the returned function is called. */
   readonly watch: (refused: () => void) => () => void
 }
@@ -92,10 +94,12 @@ export class LockQueue {
       const { signal, timeoutMs } = request
       const timer = setTimeout(() => this.#end(waiter, this.#late(waiter)), timeoutMs)
       const removeAbortListener = signal && onAbort(signal, () => this.#end(waiter, aborted(this.#name)))
+      const removeCloseListener = onAbort(setting.closed, () => this.#end(waiter, closed(this.#name)))
       const end = (result: Acquired | Error): void => {
         this.#waiters.delete(waiter)
         clearTimeout(timer)
         removeAbortListener?.()
+        removeCloseListener()
         if (result instanceof Error) reject(result)
         else resolve(result)
       }
@@ -195,6 +199,10 @@ function turnedDown(name: string, event: TurnedDown): QuorateError {
   const { leader } = event
   const message = `lock ${name}: held by ${leader.id} (token ${leader.generation})`
   return new QuorateError('QUORATE_CONDITION_FAILED', message, { retry: 'safe', leader })
+}
+
+function closed(name: string): QuorateError {
+  return new QuorateError('QUORATE_CLOSED', `lock ${name}: this store was closed before the lock was acquired`)
 }
 
 function aborted(name: string): QuorateError {

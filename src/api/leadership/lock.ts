@@ -58,7 +58,7 @@ const FIELDS = ['leaseMs', 'timeoutMs', 'wait', 'signal']
  * Runs the work while this process holds the lock, and returns its result. Rejects with:
  *
  * - `QUORATE_TIMEOUT` or `QUORATE_UNAVAILABLE` if the lock was not acquired in time, and `QUORATE_ABORTED` if the
- *   signal aborted first. The work has not started then.
+ *   signal aborted first, or `QUORATE_CLOSED` if the store closed. The work has not started then.
  * - `QUORATE_CONDITION_FAILED` if it is taken and `wait` is false, and `QUORATE_LIMIT` if the voters can take no further lock.
  * - `QUORATE_OVERLOADED` if `seatsMax` calls of this process wait for it already.
  * - `QUORATE_FENCED`, outcome `unknown`, if the lock was lost before the work finished. Another process may have run

@@ -419,7 +419,8 @@ export abstract class Store {
     const watch = (refused: () => void): (() => void) => {
       return this.#parts.notices.observe((notice) => void (notice.kind === 'refused' && refused()))
     }
-    const setting = { ...this.#seatSetting, queues: this.#lockQueues, reach: () => this.#reach(name), watch }
+    const { closed } = this.#parts
+    const setting = { ...this.#seatSetting, queues: this.#lockQueues, reach: () => this.#reach(name), closed, watch }
     return traced({ method: 'withLock', keyspace: 'locks' }, () => withLock(setting, name, work, options))
   }
 

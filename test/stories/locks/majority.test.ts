@@ -1,7 +1,7 @@
 /** Locks and maps with a leader need a majority, and nothing else. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { connect, openNode } from '../../../src/index.ts'
+import { connect, openNode, type QuorateError } from '../../../src/index.ts'
 import { runVirtual } from '../../../src/tools/virtual/world.ts'
 import { inRack, urlOf } from '../../support/rack.ts'
 
@@ -73,3 +73,20 @@ test('a map with a leader, with each link broken in turn: serves every process, 
       await sleep(10_000)
     }
   }))
+
+test.for([true, false])(
+  'a store is closed while a call asks for a lock, with wait: %s; the call ends at once',
+  (wait) =>
+    inRack({}, async (rack) => {
+      await rack.named('abc')
+      await sleep(3_000)
+      rack.cutOff('a')
+      const store = rack.node('a')
+      const ends: string[] = []
+      for (let call = 0; call < 6; call++)
+        store.withLock('job', () => {}, { wait, timeoutMs: 60_000 }).catch(({ code }: QuorateError) => ends.push(code))
+      await sleep(100)
+      await store.close()
+      expect(ends).toEqual(Array.from({ length: 6 }, () => 'QUORATE_CLOSED'))
+    }),
+)
