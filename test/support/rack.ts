@@ -1,6 +1,6 @@
 /** Machines in virtual time for directed stories. Each machine has one disk, and runs one process at a time. */
 import assert from 'node:assert/strict'
-import { cpSync, existsSync, mkdtempSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -158,6 +158,12 @@ export class Rack {
   /** Deletes a directory in the folder of a process, or all of them. */
   delete(name: string, directory = ''): void {
     this.machine(name).disk.remove(path.join(this.#folder, name, directory))
+  }
+
+  /** Deletes the whole folder of a process with discovery, with its `place.json`. */
+  wipe(name: string): void {
+    this.delete(name)
+    rmSync(path.join(this.#folder, name), { recursive: true })
   }
 
   /** The number of records that these replicas have of `KEYS` in a map. */

@@ -274,7 +274,9 @@ class FleetProcess implements Fleet {
       silentMs,
       shared: server && { server, path },
     }
-    return new PeerSearch(member === undefined ? { ...common, candidate } : { ...common, member })
+    if (member === undefined) return new PeerSearch({ ...common, candidate })
+    // Under its old name, a member's broadcast would replace the one that keeps a process on a copy of its folder waiting.
+    return new PeerSearch({ ...common, name: randomName(), member })
   }
 
   /** A store that the application does not have yet is closed, since the next attempt may be in another cluster. */

@@ -22,7 +22,7 @@ import {
   type FoundCluster,
   type Sighting,
 } from './sighting.ts'
-import { slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts } from './slot-choice.ts'
+import { NO_SLOT, slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts } from './slot-choice.ts'
 import { LAST_FOUNDER_BEATS, LISTING_BEATS, NEW_SPARE_BEATS, OPEN_BEATS, ORPHAN_BEATS, STABLE_BEATS } from './timing.ts'
 
 /** How a process with discovery takes part. */
@@ -113,6 +113,8 @@ export class Participation {
   #seen: number | undefined
   #deadlineMs: number
   #pausedUntilMs = -Infinity
+  /** How often it has failed with its present slot. Each search gets more time than the last to find a far process that has the slot. */
+  #refusals = 0
   #lastSetback = 'looking for the others'
   /** When the replica last had no complete copy on trial, and when it last had no impasse. */
   #copyingAtMs = 0
@@ -162,7 +164,9 @@ export class Participation {
     if (isOut && this.#held !== undefined) this.#held = givenUp(this.#held)
     this.#lastSetback = this.obstacle = why
     // An operator who has removed it sees that happen, and a process that keeps failing holds up no move.
-    this.#pausedUntilMs = nowMs + (this.#opened === undefined ? 0.05 : STABLE_BEATS) * this.#policy.heartbeatMs
+    const beats = this.#opened === undefined ? Math.min(STABLE_BEATS, 0.05 * 2 ** this.#refusals) : STABLE_BEATS
+    this.#pausedUntilMs = nowMs + beats * this.#policy.heartbeatMs
+    if (this.#held !== undefined) this.#refusals++
     this.#state = { kind: 'searching', sinceMs: nowMs }
   }
 
@@ -250,6 +254,7 @@ export class Participation {
     // Without its slot it still must not create a cluster, even if the one that it has found never gets a majority.
     if (folderOf(slot).atStart === 'rejoin') this.#seen ??= slot.bootstrapNumber
     this.#held = undefined
+    this.#refusals = 0
     return { ...choice, slot }
   }
 
@@ -313,7 +318,7 @@ export class Participation {
     }
     const code = refusalOfAll(sighting, { heartbeatMs, nowMs })
     if (code !== undefined) return { kind: 'fail', code, why: reasonsOf(probes) }
-    const why = returning.length > 0 ? 'processes with data are starting' : whyNotCreate(sighting, this.#policy, nowMs)
+    const why = returning.length > 0 ? whyReturning(sighting) : whyNotCreate(sighting, this.#policy, nowMs)
     this.mayCreate = why === undefined
     const there = `${searchers.count + 1} of ${Math.max(size, searchers.count + 1)} processes are there`
     return { kind: 'wait', why: why ?? [there, reasonsOf(probes)].filter((part) => part !== '').join('; ') }
@@ -406,6 +411,14 @@ export class Participation {
     this.setBack(setback, nowMs)
     return { kind: 'restart', isAbandoned: this.#held === undefined }
   }
+}
+
+/** The reason to wait while other processes have data of a cluster, or know of one. */
+function whyReturning({ returning, probes }: Sighting): string {
+  if (returning.some(({ id }) => id !== NO_SLOT)) return 'processes with data are starting'
+  const why =
+    'other processes know of a cluster that this one cannot reach. Check `discover`, and the network from here to them'
+  return [why, reasonsOf(probes)].filter((part) => part !== '').join('; ')
 }
 
 function unavailable(why: string): Action {

@@ -142,3 +142,33 @@ test('a size of 1, and discovery lists a new process a moment before the one wit
     await rack.fleet('b', { discover: () => (performance.now() < listedAtMs ? ['b'] : ['a', 'b']).map(urlOf) })
     expect(await rack.node('b').map('carts').get('k')).toBe(1)
   }))
+
+test.for([0, 400, 30_000])(
+  'a member returns empty after %d ms, and its own connections are refused: it hears of the cluster, and creates no other',
+  (downMs) =>
+    inRack({}, async (rack) => {
+      await settledFleet(rack, 'abc')
+      await rack.node('b').map('seats', { mode: 'cp' }).set('1a', 'ada')
+      rack.crash('a')
+      rack.wipe('a')
+      await sleep(downMs)
+      const allow = rack.refuseOutgoing('a')
+      const joining = rack.fleet('a')
+      await sleep(70_000)
+      expect(rack.isOpen('a')).toBe(false)
+      expect(rack.log.findLast((line) => line.includes(' a: '))).toContain(
+        'know of a cluster that this one cannot reach',
+      )
+      allow()
+      await joining
+      expect(await rack.node('a').map('seats', { mode: 'cp' }).get('1a')).toBe('ada')
+    }),
+)
+
+test('the members dial a new process whose own list lacks them: it waits, and is not led to their cluster', () =>
+  inRack({}, async (rack) => {
+    await settledFleet(rack, 'abc')
+    const opening = rack.fleet('d', { discover: [urlOf('d')] })
+    await expect(opening).rejects.toThrow('know of a cluster that this one cannot reach')
+    expect(rack.node('a').members()).toHaveLength(3)
+  }))

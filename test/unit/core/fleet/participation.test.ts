@@ -136,3 +136,17 @@ test('after a failed start: its reason stands until the new search has had time 
     why: 'too few voters have agreed. Gave up after 120000 ms',
   })
 })
+
+test('its slot is refused again and again, since a far process has taken it: a search lasts until that process answers', () => {
+  const machine = new Participation(POLICY, { held: slotOf({ id: 'd' }), nowMs: 0 })
+  const [near, all] = [clusterOf({}), clusterOf({ spares: 'd' })]
+  const kinds = new Set<string | undefined>()
+  for (let [nowMs, searchedMs] = [0, 0]; nowMs < 10_000 && !kinds.has('discard'); nowMs += 10, searchedMs += 10) {
+    const action = machine.next({ sighting: sightingOf({ clusters: [searchedMs < 900 ? near : all] }) }, nowMs)
+    kinds.add(action?.kind)
+    if (action?.kind !== 'start') continue
+    machine.setBack({ why: 'another process runs as replica d', isOut: false }, nowMs)
+    searchedMs = 0
+  }
+  expect([...kinds]).toEqual(['start', 'wait', 'discard'])
+})
