@@ -13,7 +13,16 @@ const NAMES = 'abcdef'.split('')
 type Settings = Partial<
   Pick<
     FleetOptions,
-    'horizonMs' | 'hintAgeMsMax' | 'exchangeMs' | 'leaseMsMax' | 'size' | 'discover' | 'zone' | 'secret' | 'encrypt'
+    | 'horizonMs'
+    | 'hintAgeMsMax'
+    | 'exchangeMs'
+    | 'leaseMsMax'
+    | 'size'
+    | 'discover'
+    | 'zone'
+    | 'secret'
+    | 'encrypt'
+    | 'transport'
   >
 > & {
   readonly isInMemory?: boolean

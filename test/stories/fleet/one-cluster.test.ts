@@ -165,10 +165,13 @@ test.for([0, 400, 30_000])(
     }),
 )
 
-test('the members dial a new process whose own list lacks them: it waits, and is not led to their cluster', () =>
-  inRack({}, async (rack) => {
-    await settledFleet(rack, 'abc')
-    const opening = rack.fleet('d', { discover: [urlOf('d')] })
-    await expect(opening).rejects.toThrow('know of a cluster that this one cannot reach')
-    expect(rack.node('a').members()).toHaveLength(3)
-  }))
+test.for([{}, { transport: { backoffMsMax: 100 } }])(
+  'members with %j dial a new process whose own list lacks them: it waits, and is not led to their cluster',
+  (settings) =>
+    inRack(settings, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const opening = rack.fleet('d', { discover: [urlOf('d')] })
+      await expect(opening).rejects.toThrow('know of a cluster that this one cannot reach')
+      expect(rack.node('a').members()).toHaveLength(3)
+    }),
+)
