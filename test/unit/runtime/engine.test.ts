@@ -29,7 +29,11 @@ function fail(): never {
 function engineOf(coordinator: object): Engine {
   const engine = new Engine({
     system: currentSystem(),
-    coordinator: { tick: () => {}, peers: { usable: () => false }, ...coordinator } as unknown as Coordinator,
+    coordinator: {
+      tick: () => {},
+      peers: { usable: () => false, wake: () => {} },
+      ...coordinator,
+    } as unknown as Coordinator,
     local: undefined,
     heartbeatMs: 1_000,
     onNamesake: () => {},
