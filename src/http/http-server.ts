@@ -5,11 +5,11 @@
  * the store.
  */
 import { createServer, type Server } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { invalid, QuorateError } from '../core/base/errors.ts'
 import type { Store } from '../api/node/store.ts'
-import { isLoopback, listenError } from '../runtime/transport/limits.ts'
+import { isLoopback } from '../runtime/transport/limits.ts'
+import { bindPort, releasePort } from '../runtime/transport/server-port.ts'
 import type { ClusterView } from './dashboard/cluster-view.ts'
 import { resolveHttpLimits, type HttpLimits } from './request/http-limits.ts'
 import { HttpRequests } from './http-requests.ts'
@@ -89,34 +89,25 @@ class HttpServer implements HttpSide {
   async start(): Promise<void> {
     const { host, port } = this.#options
     try {
-      await new Promise<void>((resolve, reject) => {
-        this.#server.once('error', reject)
-        // Workers of node:cluster would share the port, and each request would reach another store.
-        this.#server.listen({ host, port, exclusive: true }, () => {
-          this.#server.off('error', reject)
-          // A connection could not be accepted, usually for lack of file descriptors. The client will retry.
-          this.#server.on('error', () => {})
-          resolve()
-        })
-      })
+      this.port = await bindPort(this.#server, { host, port })
     } catch (error) {
       this.#requests.close()
-      throw listenError(error as Error, { host, port })
+      throw error
     }
-    this.port = (this.#server.address() as AddressInfo).port
   }
 
   close(): Promise<void> {
-    this.#closing ??= new Promise((resolve) => {
-      const late = setTimeout(() => this.#server.closeAllConnections(), CLOSE_MS)
-      this.#server.close(() => {
-        clearTimeout(late)
-        resolve()
-      })
-      this.#requests.close()
-      this.#server.closeIdleConnections()
-    })
+    this.#closing ??= this.#close()
     return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    const late = setTimeout(() => this.#server.closeAllConnections(), CLOSE_MS)
+    const released = releasePort(this.#server, { host: this.#host, port: this.port })
+    this.#requests.close()
+    this.#server.closeIdleConnections()
+    await released
+    clearTimeout(late)
   }
 }
 

@@ -6,6 +6,7 @@
  */
 import type { Disk } from './storage/storage.ts'
 import { monotonicMs } from './system/monotonic-clock.ts'
+import { supplyProcesses } from './system/process-state.ts'
 
 export interface System {
   /** The monotonic clock on which leases are counted. */
@@ -30,4 +31,5 @@ export function currentSystem(): System {
 /** A virtual world supplies the systems of the code that runs in it; `undefined` when it ends. */
 export function supplySystems(current: (() => System | undefined) | undefined): void {
   virtualSystem = current
+  supplyProcesses(current)
 }

@@ -4,10 +4,9 @@
  * All options from the application are checked here, once, before a socket is opened.
  */
 import { isIPv4, isIPv6 } from 'node:net'
-import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { invalid } from '../../core/base/errors.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
 import { checkFields } from '../../core/model/options/options.ts'
-import { workerHint } from '../system/cluster-worker.ts'
 import { addressProblem } from './address.ts'
 import { isIdentity } from './handshake-frame.ts'
 import type { DialOptions, ListenOptions, TransportLimits } from './transport.ts'
@@ -124,20 +123,4 @@ export function isLoopback(host: string): boolean {
   if (isIPv4(host)) return host.startsWith('127.')
   if (isIPv6(host)) return host === '::1'
   return host.toLowerCase() === 'localhost'
-}
-
-const LISTEN_PROBLEMS: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'the port is in use. Stop the process that uses it, or choose another port; 0 picks a free one',
-  EACCES: 'this user is not allowed to open the port. Choose one above 1023',
-  EADDRNOTAVAIL: 'this machine has no such address. Listen on 127.0.0.1, or on an address of one of its interfaces',
-  ENOTFOUND: 'the host is unknown. Listen on 127.0.0.1, or on an address of one of its interfaces',
-  EAI_AGAIN: 'the name could not be resolved. Listen on 127.0.0.1, or on an address of one of its interfaces',
-}
-
-/** Turns a system error from `listen` into one that says what to do. */
-export function listenError(cause: NodeJS.ErrnoException, options: Pick<ListenOptions, 'host' | 'port'>): QuorateError {
-  const problem = LISTEN_PROBLEMS[cause.code ?? ''] ?? `${cause.message}. Choose another address or port`
-  const hint = cause.code === 'EADDRINUSE' ? workerHint() : ''
-  const message = `Cannot listen on ${options.host}:${options.port}: ${problem}.${hint}`
-  return new QuorateError('QUORATE_INVALID_OPTION', message, { cause })
 }

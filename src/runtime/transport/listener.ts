@@ -10,7 +10,8 @@ import type { AddressInfo, Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { Acceptor } from './acceptor.ts'
 import type { Certificates } from './certificates.ts'
-import { checkListen, listenError, resolveLimits } from './limits.ts'
+import { checkListen, resolveLimits } from './limits.ts'
+import { bindPort, releasePort } from './server-port.ts'
 import { claimPath } from './shared-server.ts'
 import type { Listener, ListenOptions, SharedServer } from './transport.ts'
 
@@ -82,20 +83,9 @@ class PortListener extends BaseListener {
     if (this.#server instanceof TlsServer) this.#server.setSecureContext(certificates)
   }
 
-  start(): Promise<void> {
+  async start(): Promise<void> {
     const { host, port } = this.#options
-    return new Promise((resolve, reject) => {
-      const refused = (error: Error): void => reject(listenError(error, this.#options))
-      this.#server.once('error', refused)
-      // Workers of node:cluster would share the port, and each connection would reach another replica.
-      this.#server.listen({ host, port, exclusive: true, backlog: BACKLOG }, () => {
-        this.#server.off('error', refused)
-        // An accept failed, usually for lack of file descriptors. The dialer will retry.
-        this.#server.on('error', () => {})
-        this.port = (this.#server.address() as AddressInfo).port
-        resolve()
-      })
-    })
+    this.port = await bindPort(this.#server, { host, port, backlog: BACKLOG })
   }
 
   close(): Promise<void> {
@@ -104,8 +94,7 @@ class PortListener extends BaseListener {
   }
 
   async #close(): Promise<void> {
-    const silent = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    await Promise.all([silent, this.acceptor.close()])
+    await Promise.all([releasePort(this.#server, this), this.acceptor.close()])
   }
 }
 
