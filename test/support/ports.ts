@@ -3,7 +3,7 @@
  * on this machine.
  *
  * The ports below those that the system gives to outgoing connections are cut into blocks. Whoever listens on the first
- * port of a block has all of it, for as long as his thread lives.
+ * port of a block has all of it, for as long as that worker lives.
  */
 import { createServer } from 'node:net'
 

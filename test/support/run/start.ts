@@ -1,7 +1,7 @@
 /**
  * A run of the tests leaves nothing on the machine, however it ends.
  *
- * All that tests write for a while is in one folder: `TMPDIR` names it in their threads, and so in the processes that
+ * All that tests write for a while is in one folder: `TMPDIR` names it in their workers, and so in the processes that
  * they start. A process outside the run waits for its end and cleans up, also when the run was interrupted or killed.
  */
 import { spawn, type ChildProcessByStdio } from 'node:child_process'

@@ -1,4 +1,4 @@
-/** In each thread of a run, before its tests: what is temporary goes into the folder of the run. */
+/** In each worker of a run, before its tests: what is temporary goes into the folder of the run. */
 import path from 'node:path'
 import { inject } from 'vitest'
 
