@@ -113,7 +113,7 @@ export class Participation {
   #seen: number | undefined
   #deadlineMs: number
   #pausedUntilMs = -Infinity
-  /** How often it has failed with its present slot. Each search gets more time than the last to find a far process that has the slot. */
+  /** How often it has failed with a slot. Each search gets more time than the last to find a far process that has the slot. */
   #refusals = 0
   #lastSetback = 'looking for the others'
   /** When the replica last had no complete copy on trial, and when it last had no impasse. */
@@ -417,7 +417,8 @@ export class Participation {
 function whyReturning({ returning, probes }: Sighting): string {
   if (returning.some(({ id }) => id !== NO_SLOT)) return 'processes with data are starting'
   const why =
-    'other processes know of a cluster that this one cannot reach. Check `discover`, and the network from here to them'
+    'other processes know of a cluster that this one cannot reach. Check `discover`, and the network from here to them. ' +
+    'If they belong to another service, take this address out of their `discover`'
   return [why, reasonsOf(probes)].filter((part) => part !== '').join('; ')
 }
 

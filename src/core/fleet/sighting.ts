@@ -46,7 +46,7 @@ export interface Sighting {
   readonly site: string | { readonly why: string; readonly areAllTaken: boolean }
   /** Whether discovery lists this process. */
   readonly isListed: boolean
-  /** When the list last changed; `Infinity` before its first address. */
+  /** When the list last changed, or this process began to listen if that was later. `Infinity` before the first address. */
   readonly listedAtMs: number
   /** Why there is no list. */
   readonly problem: string | undefined
@@ -99,11 +99,17 @@ export function whyNotCreate(sighting: Sighting, rules: CreationRules, nowMs: nu
       return `connections to ${urls} are refused. A process or a sidecar may be starting, so this one waits for up to a minute`
     return `no answer from ${urls}, where a cluster may run. Check the network to them, or take them out of \`discover\``
   }
+  // Another machine may run a member behind a firewall, which then has to dial this process.
+  const mayHideMember = ({ url, answer, isExpected }: Probe): boolean =>
+    isExpected || (answer === 'closed' && withoutPort(url) !== withoutPort(site))
   // With a size of one no other process has to agree, and the list may not have the others yet.
-  const needsTime =
-    size === undefined || (size === 1 && rules.mayListChange) || probes.some(({ isExpected }) => isExpected)
+  const needsTime = size === undefined || (size === 1 && rules.mayListChange) || probes.some(mayHideMember)
   const stableMs = needsTime ? STABLE_BEATS * heartbeatMs : 0
   return nowMs - listedAtMs >= stableMs ? undefined : 'looking for the others'
+}
+
+function withoutPort(url: string): string {
+  return url.replace(/:\d+(\/.*)?$/, '')
 }
 
 /** The error code, if all addresses have refused this process for a while. */

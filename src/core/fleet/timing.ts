@@ -2,6 +2,8 @@
 
 /** The list has to be stable for this long, so that processes with data can appear. */
 export const STABLE_BEATS = 3
+/** Members dial an address without a link at least this often, so a new process hears of them within that time. */
+export const REDIAL_BEATS: number = STABLE_BEATS - 1
 /** A searching process whose timer has not run for this long was paused. */
 export const PAUSE_MS = 1_000
 /** After this time an address that refuses connections belongs to a program without a store, such as its previous release. */

@@ -46,6 +46,12 @@ test.for<[string, readonly Probe['answer'][], number | undefined]>([
   expect(createsAtSecond(sightingOf(answers, source === 'DNS'))).toBe(second)
 })
 
+test('a size and a list: creates at once, unless another machine refuses the connection', () => {
+  const elsewhere = sightingOf(['closed'], false)
+  const sightings = [sightingOf(['searcher'], false), { ...elsewhere, site: 'ws://10.0.0.2:7102' }, elsewhere]
+  expect(sightings.map((sighting) => createsAtSecond(sighting, { size: 1 }))).toEqual([0, 0, 3])
+})
+
 test('a process that is not listed: creates only with a size and an address of its own', () => {
   const unlisted = { ...sightingOf(['searcher'], true), isListed: false }
   const service = 'shop:7101'
