@@ -6,7 +6,7 @@
 import type { ErrorCode } from '../base/errors.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
-import { EXPECTED_BEATS, REFUSED_BEATS, STABLE_BEATS } from './timing.ts'
+import { EXPECTED_BEATS, REFUSED_BEATS, REJECTED_MS_MIN, STABLE_BEATS } from './timing.ts'
 
 /** Addresses of replicas by id. */
 export type Urls = Readonly<Record<string, string>>
@@ -100,11 +100,12 @@ export function whyNotCreate(sighting: Sighting, rules: CreationRules, nowMs: nu
     return `no answer from ${urls}, where a cluster may run. Check the network to them, or take them out of \`discover\``
   }
   // Another machine may run a member behind a firewall, which then has to dial this process.
-  const mayHideMember = ({ url, answer, isExpected }: Probe): boolean =>
-    isExpected || (answer === 'closed' && withoutPort(url) !== withoutPort(site))
+  const mayBeRejected = probes.some(({ url, answer }) => answer === 'closed' && withoutPort(url) !== withoutPort(site))
   // With a size of one no other process has to agree, and the list may not have the others yet.
-  const needsTime = size === undefined || (size === 1 && rules.mayListChange) || probes.some(mayHideMember)
-  const stableMs = needsTime ? STABLE_BEATS * heartbeatMs : 0
+  const needsTime =
+    size === undefined || (size === 1 && rules.mayListChange) || probes.some(({ isExpected }) => isExpected)
+  const beatsMs = STABLE_BEATS * heartbeatMs
+  const stableMs = mayBeRejected ? Math.max(beatsMs, REJECTED_MS_MIN) : needsTime ? beatsMs : 0
   return nowMs - listedAtMs >= stableMs ? undefined : 'looking for the others'
 }
 

@@ -4,6 +4,8 @@
 export const STABLE_BEATS = 3
 /** Members dial an address without a link at least this often, so a new process hears of them within that time. */
 export const REDIAL_BEATS: number = STABLE_BEATS - 1
+/** The least wait for such a dial. TCP repeats one that was lost only after seconds, whatever the heartbeat is. */
+export const REJECTED_MS_MIN = 3_000
 /** A searching process whose timer has not run for this long was paused. */
 export const PAUSE_MS = 1_000
 /** After this time an address that refuses connections belongs to a program without a store, such as its previous release. */

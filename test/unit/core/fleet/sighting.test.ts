@@ -52,6 +52,11 @@ test('a size and a list: creates at once, unless another machine refuses the con
   expect(sightings.map((sighting) => createsAtSecond(sighting, { size: 1 }))).toEqual([0, 0, 3])
 })
 
+test('another machine refuses the connection: waits for three heartbeats, and for three seconds at least', () => {
+  const sighting = sightingOf(['closed'], false)
+  expect([100, 2_000].map((heartbeatMs) => createsAtSecond(sighting, { heartbeatMs }))).toEqual([3, 6])
+})
+
 test('a process that is not listed: creates only with a size and an address of its own', () => {
   const unlisted = { ...sightingOf(['searcher'], true), isListed: false }
   const service = 'shop:7101'
