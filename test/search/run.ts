@@ -376,7 +376,11 @@ export class Run {
   async #attend(): Promise<Audit> {
     const site = this.#site
     const isShort = ({ missing, unread }: Audit): boolean => !site.hasBlindCluster && missing.length + unread.length > 0
-    const needsAll = (map: string): boolean => site.plan.maps[map]?.r === (site.plan.maps[map]?.n ?? 0)
+    const needsAll = (map: string): boolean => {
+      const { n, r } = site.plan.maps[map] ?? {}
+      // The default read quorum of two copies is both.
+      return r === undefined ? n === 2 : r === n
+    }
     let audit = await this.#settle()
     // A member that has stopped counts in the quorums for up to two minutes (docs/operate/fleets.md).
     if (

@@ -121,3 +121,15 @@ test('r: 3, w: 3, and a fleet of three is scaled down: calls work again after tw
     await sleep(125_000)
     expect(await flags.get('sale')).toBe(true)
   }))
+
+test('n: 2, and a fleet of three is scaled down: all keys can be read again after two minutes, without an operator', () =>
+  inRack({ isInMemory: true }, async (rack) => {
+    await settledFleet(rack, 'abc')
+    const pairs = rack.node('a').map('pairs', { n: 2 })
+    for (const key of KEYS) await pairs.set(key, key)
+    const readAll = (): Promise<unknown[]> => Promise.all(KEYS.map((key) => pairs.get(key)))
+    await rack.stop('c')
+    await expect(readAll()).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+    await sleep(125_000)
+    expect(await readAll()).toEqual(KEYS)
+  }))
