@@ -11,20 +11,7 @@ import { PREVIOUS, PREVIOUS_COMMIT } from '../real/process/released.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** Files that record a result which this release has corrected, and so are taken from it. */
-const CORRECTED = [
-  // A write through a new handle failed if `close()` followed at once.
-  'test/stories/fleet/node-life.txt',
-  // A set with R = 3 and W = 2 was not strict while a replica was down.
-  'test/stories/levels/writes.test.ts',
-  // A map with R = W = 1 was advised to survive fewer failures, and the writes of other clients went unmentioned.
-  'test/stories/advice/advice.test.ts',
-  // A write waited for its own slow disk, and these stories relied on its timeout.
-  'test/stories/repair/unflushed-dots.test.ts',
-  // This stand-in for a client announces the present protocol, and so has to pass over the readings of clocks.
-  'test/stories/links/raw-link.ts',
-  // A story reads the measured accuracy of advice from this page.
-  'docs/tools/advice.md',
-]
+const CORRECTED: readonly string[] = []
 
 const tree = realpathSync(mkdtempSync(path.join(tmpdir(), 'quorate-previous-')))
 process.on('exit', () => rmSync(tree, { recursive: true, force: true }))

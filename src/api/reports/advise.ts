@@ -136,7 +136,7 @@ class Watch {
     member: number | undefined,
     request: SampleRequest,
   ): Promise<Pick<ProcessSample, 'sample' | 'aheadMs' | 'errorMs'> | string> {
-    const { peers, reports } = this.#asker
+    const { reports } = this.#asker
     const endsAtMs = this.#nowMs + request.spanMs
     let clock = { aheadMs: 0, errorMs: Infinity }
     let firstMs: number | undefined
@@ -144,7 +144,6 @@ class Watch {
       reports.checkOpen(this.#signal)
       if (member !== undefined && !(await this.#reaches(member))) return SILENT
       const askedAtMs = this.#nowMs
-      if (member !== undefined && !peers.supports(member, 'samples')) return 'runs an older release'
       const answer = await this.#ask(member, { ...request, spanMs: Math.max(0, endsAtMs - askedAtMs) })
       this.#checkAwake(askedAtMs)
       if (answer === undefined) return SILENT

@@ -246,11 +246,9 @@ export class DotRequest {
     this.#write.round++
   }
 
-  /** The orderer will claim its task back only from a replica that takes part in handovers. */
   #hasStandIn(position: number, turn: Turn): boolean {
     const { plan, refusedForGood } = this.#write
-    const next = commonCoordinating(plan.list, turn.view, { refused: refusedForGood | (1 << position) })
-    return next >= 0 && turn.supports(next, 'orderer-handover')
+    return commonCoordinating(plan.list, turn.view, { refused: refusedForGood | (1 << position) }) >= 0
   }
 
   /**
@@ -278,17 +276,16 @@ export class DotRequest {
     const { incarnation, run } = this.#boot
     // A replica assigns no dot to a write with this mark.
     const op = this.#isSearching && plan.op < UNFLUSHED ? plan.op + UNFLUSHED : plan.op
-    const replaces = this.#replacesAt(position, turn)
+    const replaces = this.#replacesAt(position)
     const what = { op, at, by, context, value, expires, again: this.#isRepeated, replaces }
     turn.send(1 << position, { kind: 'assign', id, round, keyspace, key, incarnation, run, ...what })
   }
 
   /** An update that is ordered for all zones says whether it takes this replica for the orderer or for its stand-in. */
-  #replacesAt(position: number, turn: Turn): Replaces | undefined {
+  #replacesAt(position: number): Replaces | undefined {
     const { list, orderer, ordererZone, replaces } = this.#write.plan
     if (orderer === undefined || ordererZone !== undefined) return replaces
-    if (list.replicas[position] === orderer) return 'ordered'
-    return turn.supports(position, 'orderer-handover') ? 'stands-in' : replaces
+    return list.replicas[position] === orderer ? 'ordered' : 'stands-in'
   }
 
   /**

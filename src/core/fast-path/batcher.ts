@@ -16,7 +16,7 @@ import type { PreferenceList } from '../model/membership/placement.ts'
 import { CLOCK_ACTOR, seenUpTo } from '../model/records/causal-context.ts'
 import { hasRuns } from '../model/records/dot-cloud.ts'
 import { BATCH_KEYS_MAX } from '../protocol/batch-message.ts'
-import { BATCH_IDS, HANDOFF_IDS } from '../protocol/request-ids.ts'
+import { BATCH_IDS, BATCH_IDS_END } from '../protocol/request-ids.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { Call } from '../requests/coordinator-calls.ts'
 import type { Operation } from '../requests/operation.ts'
@@ -31,7 +31,7 @@ import { sizeOf } from '../model/records/record-size.ts'
 /** Ids for each batch. The number is odd, so that the lowest bits of ids vary (requests/replay-guard.ts). */
 const STRIDE = BATCH_KEYS_MAX + 1
 /** Numbers start over after so many batches, long after the last answer to the first ones. */
-const NUMBERS = Math.floor((HANDOFF_IDS - BATCH_IDS) / STRIDE)
+const NUMBERS = Math.floor((BATCH_IDS_END - BATCH_IDS) / STRIDE)
 /** Each call may have to be compared with all open batches. */
 const OPEN_MAX = 32
 /**
@@ -139,7 +139,6 @@ export class Batcher {
       const { peers } = this.#host
       if (orderer !== ordererOf(call.keyspace.listOf(call.key), ordererZone)) return false
       if (peers.silentUntilMs(orderer) > now.monoMs) return false
-      if (ordererZone !== undefined && !peers.supports(orderer, 'local-update-batches')) return false
     }
     // Earlier releases know no runs of dots, and a timestamp far ahead may take several attempts.
     return (

@@ -59,8 +59,6 @@ export interface FleetInputs {
   readonly hasSaidGoodbye: (member: number) => boolean
   /** Whether the member has just answered a step of its first handshake. Omitted by a host without handshakes. */
   readonly isConnecting?: (member: number) => boolean
-  /** Whether a process of the previous release is connected. Omitted by a host without handshakes. */
-  readonly hasEarlierClient?: () => boolean
   readonly isRefusing: (member: number, nowMs: number) => boolean
 }
 
@@ -299,9 +297,8 @@ export class FleetSteward implements Steward {
       (holder) => !young.includes(holder) && layout.members[holder]?.intent === undefined,
     )
     const isRollout = stopped > UNAVAILABLE_SHARE * Math.max(stopped + staying.length, this.#holdersAtRest)
-    // Clients need not have connected to a spare.
-    const hasEarlierClient = !now.holders.includes(index) || this.#inputs.hasEarlierClient?.() === true
-    return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout, hasEarlierClient })
+    const isByHolder = now.holders.includes(index)
+    return withFleetTarget(layout, { ...facts, attendance, refusing, young: setOf(young), isRollout, isByHolder })
   }
 
   #isYoung(member: number): boolean {

@@ -1,28 +1,26 @@
 /**
  * What a process can do: the 32 feature bits and the protocol revision that it announces when a link is established.
  *
- * Only neighbouring releases share a cluster. The handshake refuses a process that lacks a feature of the previous release, so
- * no other code asks for those. A newer form of a message needs a line in `CAPABILITIES`, and goes only to peers that support it.
+ * Only neighbouring releases share a cluster. The handshake refuses a process whose revision is below that of the previous release,
+ * so no other code asks for what that release has. A newer form of a message needs a line in `CAPABILITIES`, and goes only to peers
+ * that support it.
  */
 
 /** The earliest release that this one shares a cluster with. */
-export const PREVIOUS_RELEASE = '0.5.0'
+export const PREVIOUS_RELEASE = '0.7.0'
 
 /** The protocol revision of each release that this one shares a cluster with. */
-const REVISIONS = { '0.5.0': 1, '0.6.0': 2, '0.7.0': 3 } as const
+const REVISIONS = { '0.7.0': 3, '0.8.0': 4 } as const
 
 /** The protocol revision that this release announces. */
 export const REVISION: number = Math.max(...Object.values(REVISIONS))
 
+/** The handshake refuses a lower revision. The feature bits cannot tell, since they have been the same from 0.5.0 on. */
+export const REVISION_MIN: number = REVISIONS[PREVIOUS_RELEASE]
+
 /** The first release of each capability. */
 const CAPABILITIES = {
-  'orderer-handover': '0.6.0',
-  'passed-names': '0.6.0',
-  samples: '0.6.0',
-  abstentions: '0.7.0',
-  'clock-readings': '0.7.0',
-  'local-update-batches': '0.7.0',
-  'unwatched-writes': '0.7.0',
+  revocations: '0.8.0',
 } as const
 
 export type Capability = keyof typeof CAPABILITIES

@@ -5,8 +5,8 @@
 
 /** Calls in batches (fast-path/batcher.ts). */
 export const BATCH_IDS: number = 2 ** 51
-/** The writes by which release 0.5.0 delivers hints. They name the records' keyspace, and are no new writes of a caller. */
-export const HANDOFF_IDS: number = 2 ** 52
+/** The first id after those of batches. */
+export const BATCH_IDS_END: number = 2 ** 52
 /** Calls that a voter passes on to a leader. */
 export const RELAY_IDS: number = 2 ** 52 + 2 ** 50
 /** Campaigns and observers of elections. */
@@ -17,5 +17,5 @@ export const LISTENER_IDS: number = 2 ** 52 + 2 ** 51 + 2 ** 50
 export const PROBE_IDS: number = 2 ** 52 + 2 ** 51 + 2 ** 50 + 2 ** 49
 
 export function isBatchId(id: number): boolean {
-  return id >= BATCH_IDS && id < HANDOFF_IDS
+  return id >= BATCH_IDS && id < BATCH_IDS_END
 }

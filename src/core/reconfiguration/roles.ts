@@ -24,8 +24,6 @@ export interface RoleFacts {
   readonly definitions: readonly KeyspaceDefinition[]
   /** The members that can be reached, as a set of indexes. */
   readonly reached: MemberSet
-  /** Whether a member may run the previous release. */
-  readonly hasEarlierRelease?: boolean
 }
 
 /** The roles with these members as holders. */
@@ -128,7 +126,7 @@ export function findRoleProblem(layout: ClusterLayout, next: Roles, facts: RoleF
  */
 export function mayVacatePlace(holder: number, layout: ClusterLayout, facts: RoleFacts): boolean {
   const isDue = layout.fleet?.isPinned === true && layout.members[holder]?.intent === 'stops'
-  return isDue && facts.hasEarlierRelease !== true && hasOnlyCopy(holder, facts.definitions, layout)
+  return isDue && hasOnlyCopy(holder, facts.definitions, layout)
 }
 
 /** No other member can stand in for a zone. */

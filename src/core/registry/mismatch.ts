@@ -134,7 +134,7 @@ function causeOfDefaults(fields: readonly Field[]): string {
   const cause =
     "A handle with a level such as 'one' has created it with the default options, which even its first read does."
   return fields.every((field) => CLAIMED.has(field))
-    ? `${cause} If it has never had a key, it takes your quorums once all replicas answer and run 0.7.0 or later: try again then.`
+    ? `${cause} If it has never had a key, it takes your quorums once all replicas answer: try again then.`
     : `${cause} Name your options in that handle too, and drop the map if it is empty.`
 }
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { openNode, startLocalCluster, type LocalCluster } from '../../../src/index.ts'
 import { until } from '../../support/patience.ts'
 import { freePorts } from '../../support/ports.ts'
-import { EARLIEST_PEER, PREVIOUS, unpacked } from '../process/released.ts'
+import { PREVIOUS, unpacked } from '../process/released.ts'
 import { quorate, type Run } from '../../support/cli.ts'
 import { startHttp } from '../../../src/http/http-server.ts'
 import { ask } from '../../support/http.ts'
@@ -128,11 +128,8 @@ test.for(['status --slow --move', 'keyspaces carts', 'keyspaces --sizes --busy-k
   },
 )
 
-test.for([
-  ['the previous release', PREVIOUS, {}],
-  ['0.5.0', EARLIEST_PEER, { b: 'runs an older release' }],
-] as const)('a replica of %s: answers, and keeps its link', async ([, version, unadvised]) => {
-  const [previous, ports] = await Promise.all([unpacked(version), freePorts(2)])
+test('a replica of the previous release: answers, and keeps its link', async () => {
+  const [previous, ports] = await Promise.all([unpacked(PREVIOUS), freePorts(2)])
   const [a = '', b = ''] = ports.map((port) => `ws://127.0.0.1:${port}`)
   const nodes = await Promise.all([
     openNode({ id: 'a', listen: { port: ports[0] }, peers: { b }, secret: SECRET }),
@@ -142,7 +139,7 @@ test.for([
     await nodes[0].map('carts').set('alice', 1)
     const { keyspaces, unknown } = await nodes[0].keyspaceSizes()
     expect([keyspaces[0]?.keys, unknown]).toEqual([1, {}])
-    expect((await nodes[0].advise('carts', { durationMs: 1_000 })).unknown).toEqual(unadvised)
+    expect((await nodes[0].advise('carts', { durationMs: 1_000 })).unknown).toEqual({})
     expect(nodes[0].status().replicas['b']?.state).toBe('reachable')
   } finally {
     await Promise.all(nodes.map((node) => node.crash()))

@@ -11,7 +11,7 @@ import { until } from '../../support/patience.ts'
 import { sharedCli } from '../../support/built-cli.ts'
 import { Cluster } from './cluster.ts'
 import { freePorts } from '../../support/ports.ts'
-import { DISTANT, EARLIEST_PEER, PREVIOUS, RELEASES, unpacked } from './released.ts'
+import { DISTANT, PREVIOUS, RELEASES, unpacked } from './released.ts'
 import { killAll } from './replica.ts'
 
 const IDS = ['a', 'b', 'c'] as const
@@ -25,7 +25,7 @@ const NAMES = Object.keys(KEYSPACES) as (keyof typeof KEYSPACES)[]
 const KEYS = Array.from({ length: 10 }, (_, at) => `key-${at}`)
 const DELETED = 'key-3'
 const BEFORE_FORMAT_3 = ['0.1.0', '0.2.0', '0.3.0'] as const
-const PASS_THROUGH = matching(`upgrade all replicas and clients to ${EARLIEST_PEER} first`)
+const PASS_THROUGH = matching(`upgrade all replicas and clients to ${PREVIOUS} first`)
 
 afterAll(killAll)
 
@@ -106,7 +106,7 @@ describe('data directories', () => {
     },
   )
 
-  test.for(['0.4.0', EARLIEST_PEER, PREVIOUS] as const)(
+  test.for(['0.4.0', '0.6.0', PREVIOUS] as const)(
     'of this release, closed or after a crash: are opened whole by %s',
     async (version) => {
       const release = await unpacked(version)
@@ -121,7 +121,7 @@ describe('data directories', () => {
 })
 
 describe('backups', () => {
-  test.for(['0.2.0', '0.3.0', '0.4.0', EARLIEST_PEER] as const)(
+  test.for(['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const)(
     'of %s: are restored, and before 0.4.0 it refuses those of this release',
     async (version) => {
       const release = await unpacked(version)
@@ -187,8 +187,8 @@ describe.for(DISTANT)('processes of %s', (version) => {
     const [port = 0] = await freePorts(1)
     kept(await openNode(alone(port)))
     const connected = (await unpacked(version)).connect({ replicas: { a: urlOf(port) }, timeoutMs: 1_000 })
-    // 0.4.0 has words of its own for this refusal.
-    const refusal = version === '0.4.0' ? { code: REFUSAL.code } : { message: PASS_THROUGH }
+    // From 0.4.0 on, a release has words of its own for the refusal.
+    const refusal = version >= '0.4.0' ? { code: REFUSAL.code } : { message: PASS_THROUGH }
     await expect(connected.then(kept)).rejects.toMatchObject(refusal)
   })
 
@@ -213,8 +213,8 @@ describe.for(DISTANT)('processes of %s', (version) => {
     const [a = 0, b = 0] = await freePorts(2)
     const old = kept(await (await unpacked(version)).openNode({ id: 'a', listen: { port: a }, peers: { b: urlOf(b) } }))
     const present = kept(await openNode({ id: 'b', listen: { port: b }, peers: { a: urlOf(a) } }))
-    const shows = (node: Node): boolean => JSON.stringify(node.status()).includes(`to ${EARLIEST_PEER} first`)
-    await until(() => shows(present) && (version === '0.1.0' || version === '0.4.0' || shows(old)))
+    const shows = (node: Node): boolean => JSON.stringify(node.status()).includes(`to ${PREVIOUS} first`)
+    await until(() => shows(present) && (version === '0.1.0' || version >= '0.4.0' || shows(old)))
     expect([present.status().replicas['a']?.state, old.status().replicas['b']?.state]).toEqual([
       'unreachable',
       'unreachable',

@@ -10,12 +10,10 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { connect, openNode } from '../../../src/index.ts'
 
 /** They share no cluster with this release. */
-export const DISTANT = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const
-/** The earliest release that this one still accepts as a peer. */
-export const EARLIEST_PEER = '0.5.0'
-export const PREVIOUS = '0.6.0'
-export const PREVIOUS_COMMIT = '635b7ca3'
-export const RELEASES = [...DISTANT, EARLIEST_PEER, PREVIOUS] as const
+export const DISTANT = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const
+export const PREVIOUS = '0.7.0'
+export const PREVIOUS_COMMIT = '08c6bea0'
+export const RELEASES = [...DISTANT, PREVIOUS] as const
 
 export interface Release {
   /** The command line. */

@@ -12,7 +12,7 @@ import { until } from '../../support/patience.ts'
 import { Retries } from '../../support/retries.ts'
 import { sharedCli } from '../../support/built-cli.ts'
 import { Cluster } from './cluster.ts'
-import { EARLIEST_PEER, PREVIOUS, unpacked } from './released.ts'
+import { PREVIOUS, unpacked } from './released.ts'
 import { killAll } from './replica.ts'
 import { SettingsLoad } from './upgrade-settings.ts'
 
@@ -126,119 +126,107 @@ class Load {
   }
 }
 
-const PEERS = [PREVIOUS, EARLIEST_PEER] as const
+test('a rolling upgrade from the previous release under load, with a client that stays: nothing acknowledged is lost', async (context) => {
+  const previous = await unpacked(PREVIOUS)
+  const cluster = await Cluster.start({ main: previous.main, ids: IDS })
+  context.onTestFinished(() => cluster.close())
+  // Longer than a restart.
+  const patient = { timeoutMs: 60_000 }
+  const clients = [await cluster.client('old', patient, previous.connect), await cluster.client('new', patient)]
+  await clients[0]?.map('listed').set('k', 'v')
+  const load = new Load(clients)
+  const restart = async (id: string, main: string): Promise<void> => {
+    expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
+    cluster.runs(id, main, { advertises: true })
+    await cluster.up(id)
+    await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
+    await cluster.settled(...MAP_NAMES, 'listed')
+    await load.goesOn()
+  }
+  await load.goesOn()
+  for (const id of IDS) await restart(id, sharedCli())
+  await restart('a', previous.main)
+  await load.end()
 
-test.for(PEERS)(
-  'a rolling upgrade from %s under load, with a client that stays: nothing acknowledged is lost',
-  async (version, context) => {
-    const previous = await unpacked(version)
-    const cluster = await Cluster.start({ main: previous.main, ids: IDS })
-    context.onTestFinished(() => cluster.close())
-    // Longer than a restart.
-    const patient = { timeoutMs: 60_000 }
-    const clients = [await cluster.client('old', patient, previous.connect), await cluster.client('new', patient)]
-    await clients[0]?.map('listed').set('k', 'v')
-    const load = new Load(clients)
-    const restart = async (id: string, main: string): Promise<void> => {
+  const { calls, failures, retries, tokens } = load
+  const lost = Math.max(...(await Promise.all(clients.map((client) => load.lostTo(client)))))
+  const keys = await listOf((clients[1] as Client).map('listed').keys({ level: 'all' }))
+  expect(keys).toEqual(['k'])
+  const done = WORK.map((work) => `${work} ${load.acknowledged(work).length}`).join(', ')
+  const summary = `${calls} calls, ${failures.length} failed, ${retries.errors.length} refused and repeated, ${lost} lost`
+  process.stdout.write(`upgrade from ${PREVIOUS}: ${summary}\nacknowledged: ${done}\n`)
+  expect({ failures, lost }).toEqual({ failures: [], lost: 0 })
+  expect(tokens).toEqual([...new Set(tokens)].toSorted((one, other) => one - other))
+})
+
+test('from the previous release and back, with few copies, weak levels and idle locks: keys stay, and tokens rise', async (context) => {
+  const previous = await unpacked(PREVIOUS)
+  const cluster = await Cluster.start({
+    main: previous.main,
+    ids: IDS,
+    serve: ['--heartbeat-ms', String(HEARTBEAT_MS)],
+  })
+  context.onTestFinished(() => cluster.close())
+  const patient = { timeoutMs: 60_000 }
+  const clients = [
+    await cluster.client('old', patient, previous.connect),
+    await cluster.client('new', patient),
+  ] as const
+  const tokenOf = (lock: string): Promise<number> => clients[0].withLock(lock, ({ token }) => token)
+  const load = new SettingsLoad()
+  for (const [way, main] of [sharedCli(), previous.main].entries()) {
+    await tokenOf(`idle-${way}`)
+    const last = await tokenOf(`idle-${way}`)
+    await sleep(FORGOTTEN_MS)
+    for (const id of IDS) {
+      for (const client of clients) await load.step(client)
       expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
-      cluster.runs(id, main, { advertises: true })
+      cluster.runs(id, main)
       await cluster.up(id)
       await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
-      await cluster.settled(...MAP_NAMES, 'listed')
-      await load.goesOn()
+      await cluster.settled()
     }
-    await load.goesOn()
-    for (const id of IDS) await restart(id, sharedCli())
-    await restart('a', previous.main)
-    await load.end()
+    expect(await tokenOf(`unused-${way}`), 'a new lock begins above the forgotten ones').toBeGreaterThan(last)
+    expect(await tokenOf(`idle-${way}`)).toBeGreaterThan(last)
+    for (const client of clients) await load.expectKept(client)
+  }
+})
 
-    const { calls, failures, retries, tokens } = load
-    const lost = Math.max(...(await Promise.all(clients.map((client) => load.lostTo(client)))))
-    const keys = await listOf((clients[1] as Client).map('listed').keys({ level: 'all' }))
-    expect(keys).toEqual(['k'])
-    const done = WORK.map((work) => `${work} ${load.acknowledged(work).length}`).join(', ')
-    const summary = `${calls} calls, ${failures.length} failed, ${retries.errors.length} refused and repeated, ${lost} lost`
-    process.stdout.write(`upgrade from ${version}: ${summary}\nacknowledged: ${done}\n`)
-    expect({ failures, lost }).toEqual({ failures: [], lost: 0 })
-    expect(tokens).toEqual([...new Set(tokens)].toSorted((one, other) => one - other))
-  },
-)
-
-test.for(PEERS)(
-  'from %s and back, with few copies, weak levels and idle locks: keys stay, and tokens rise',
-  async (version, context) => {
-    const previous = await unpacked(version)
-    const cluster = await Cluster.start({
-      main: previous.main,
-      ids: IDS,
-      serve: ['--heartbeat-ms', String(HEARTBEAT_MS)],
-    })
-    context.onTestFinished(() => cluster.close())
-    const patient = { timeoutMs: 60_000 }
-    const clients = [
-      await cluster.client('old', patient, previous.connect),
-      await cluster.client('new', patient),
-    ] as const
-    const tokenOf = (lock: string): Promise<number> => clients[0].withLock(lock, ({ token }) => token)
-    const load = new SettingsLoad()
-    for (const [way, main] of [sharedCli(), previous.main].entries()) {
-      await tokenOf(`idle-${way}`)
-      const last = await tokenOf(`idle-${way}`)
-      await sleep(FORGOTTEN_MS)
-      for (const id of IDS) {
-        for (const client of clients) await load.step(client)
-        expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
-        cluster.runs(id, main)
-        await cluster.up(id)
-        await until(() => clients.every((client) => client.status().replicas[id]?.state === 'reachable'))
-        await cluster.settled()
-      }
-      expect(await tokenOf(`unused-${way}`), 'a new lock begins above the forgotten ones').toBeGreaterThan(last)
-      expect(await tokenOf(`idle-${way}`)).toBeGreaterThan(last)
-      for (const client of clients) await load.expectKept(client)
+test('from the previous release and back, with hints waiting: an owner of either release gets all of them', async (context) => {
+  const previous = await unpacked(PREVIOUS)
+  const serve = ['--heartbeat-ms', String(HEARTBEAT_MS)]
+  const cluster = await Cluster.start({ main: previous.main, ids: [...IDS, 'd'], serve })
+  context.onTestFinished(() => cluster.close())
+  const client = await cluster.client('new', { timeoutMs: 60_000 })
+  const sees = (id: string, isReachable: boolean): Promise<void> =>
+    until(() => (client.status().replicas[id]?.state === 'reachable') === isReachable)
+  const keys = Array.from({ length: 400 }, (_, at) => `key-${at}`)
+  const ways = [
+    { keepers: sharedCli(), owner: previous.main },
+    { keepers: previous.main, owner: sharedCli() },
+  ]
+  for (const [way, { keepers, owner }] of ways.entries()) {
+    await cluster.kill('d')
+    await sees('d', false)
+    // Each key has one replica, so nothing but a hint can bring it to d, which does not know the map either.
+    const map = client.map<number>(`hinted-${way}`, { n: 1, r: 1, w: 1, sloppy: true, conflicts: 'lww' })
+    const receipts = await map.setMany(keys.map((key, at) => [key, at]))
+    const hinted = [...receipts.results.values()].filter(({ sloppy }) => sloppy).length
+    expect(hinted).toBeGreaterThan(keys.length / 8)
+    for (const id of IDS) {
+      expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
+      cluster.runs(id, keepers)
+      await cluster.up(id)
+      await sees(id, true)
+      await until(async () => (await cluster.status(id)).standing === 'serving')
     }
-  },
-)
-
-test.for(PEERS)(
-  'from %s and back, with hints waiting: an owner of either release gets all of them',
-  async (version, context) => {
-    const previous = await unpacked(version)
-    const serve = ['--heartbeat-ms', String(HEARTBEAT_MS)]
-    const cluster = await Cluster.start({ main: previous.main, ids: [...IDS, 'd'], serve })
-    context.onTestFinished(() => cluster.close())
-    const client = await cluster.client('new', { timeoutMs: 60_000 })
-    const sees = (id: string, isReachable: boolean): Promise<void> =>
-      until(() => (client.status().replicas[id]?.state === 'reachable') === isReachable)
-    const keys = Array.from({ length: 400 }, (_, at) => `key-${at}`)
-    const ways = [
-      { keepers: sharedCli(), owner: previous.main },
-      { keepers: previous.main, owner: sharedCli() },
-    ]
-    for (const [way, { keepers, owner }] of ways.entries()) {
-      await cluster.kill('d')
-      await sees('d', false)
-      // Each key has one replica, so nothing but a hint can bring it to d, which does not know the map either.
-      const map = client.map<number>(`hinted-${way}`, { n: 1, r: 1, w: 1, sloppy: true, conflicts: 'lww' })
-      const receipts = await map.setMany(keys.map((key, at) => [key, at]))
-      const hinted = [...receipts.results.values()].filter(({ sloppy }) => sloppy).length
-      expect(hinted).toBeGreaterThan(keys.length / 8)
-      for (const id of IDS) {
-        expect(await cluster.replica(id).kill('SIGTERM')).toMatchObject({ code: 0 })
-        cluster.runs(id, keepers)
-        await cluster.up(id)
-        await sees(id, true)
-        await until(async () => (await cluster.status(id)).standing === 'serving')
-      }
-      cluster.runs('d', owner)
-      await cluster.up('d')
-      await sees('d', true)
-      // A replica of 0.5.0 sends a definition once, also if its link is not up yet. The reads below then tell d of the map.
-      await cluster.settled(...(keepers === previous.main ? [] : [map.name]))
-      const found = async (): Promise<number[]> => [...(await map.getMany(keys)).values()]
-      await until(async () => (await found()).length === keys.length)
-      expect(await found()).toEqual([...keys.keys()])
-      process.stdout.write(`hints ${way === 0 ? 'to' : 'from'} ${version}: ${hinted} waited, and all arrived\n`)
-    }
-  },
-)
+    cluster.runs('d', owner)
+    await cluster.up('d')
+    await sees('d', true)
+    await cluster.settled(map.name)
+    const found = async (): Promise<number[]> => [...(await map.getMany(keys)).values()]
+    await until(async () => (await found()).length === keys.length)
+    expect(await found()).toEqual([...keys.keys()])
+    process.stdout.write(`hints ${way === 0 ? 'to' : 'from'} ${PREVIOUS}: ${hinted} waited, and all arrived\n`)
+  }
+})

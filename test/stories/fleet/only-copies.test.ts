@@ -325,7 +325,7 @@ test.for([
   ['a spare', 'd', ['b', 'c', 'd']],
   ['no spare', '', ['b', 'c']],
 ] as const)(
-  'a named member stops beside %s: beside clients of 0.5.0 only single copies move its keys, and beside members nothing does',
+  'a named member stops beside %s: a proposer that holds no keys moves them only to save single copies',
   ([, spare, heirs]) =>
     inRack({ isInMemory: true }, async (rack) => {
       await withSingleCopies(rack)
@@ -345,14 +345,12 @@ test.for([
         young: NO_MEMBERS,
         isRollout: false,
         isCalm: true,
-        hasEarlierClient: true,
       }
       const targetWith = (changed: Partial<FleetFacts>): readonly string[] => {
         const outcome = withFleetTarget({ ...layout, members }, { ...facts, ...changed })
         return ('verdict' in outcome ? layout : outcome).target.toSorted()
       }
       expect(targetWith({})).toEqual(heirs)
-      expect(targetWith({ hasEarlierRelease: true })).toEqual(['a', 'b', 'c'])
       expect(targetWith({ definitions: facts.definitions.filter(({ n }) => n > 1) })).toEqual(['a', 'b', 'c'])
     }),
 )

@@ -164,7 +164,6 @@ export class Process {
     const antiEntropy = {
       random: random.fork(),
       usable: (replica: number, nowMs: number) => peers.usable(replica, nowMs),
-      supports: peers.supports.bind(peers),
       linkTo: (replica: number) => peers.linkTo(replica),
       breaksOf: (replica: number) => peers.breaksOf(replica),
       asOf: (replica: number, sinceMs: number, nowMs: number) => peers.asOf(replica, sinceMs, nowMs),

@@ -1,7 +1,6 @@
 /** The request for a dot: what becomes of a write whose coordinating replica stops, abstains or is silent. */
 import { expect, test } from 'vitest'
 import type { QuorateError } from '../../../../src/core/base/errors.ts'
-import { REVISION } from '../../../../src/core/protocol/features.ts'
 import type { Now, Step } from '../../../../src/core/protocol/step.ts'
 import { HostedCoordinator, sentBy, WALL_MS, type Sent } from '../host.ts'
 
@@ -44,7 +43,6 @@ function updating(options: { readonly w?: number } = {}): {
 
 test('an orderer that abstains: the update asks the next replica', () => {
   const { host, orderer, call } = updating()
-  for (const replica of [0, 1, 2]) host.coordinator.peers.announced(replica, REVISION)
   const [request] = sentBy(call()) as [Sent]
   const next = sentBy(host.respond(request, { kind: 'refused', round: 0, code: 'abstains', detail: '' }))
   expect(next).toMatchObject([{ message: { kind: 'assign', again: false } }])
@@ -54,7 +52,6 @@ test('an orderer that abstains: the update asks the next replica', () => {
 /** The orderer has abstained from an update at W = 3, and the next replica has given it a dot. Both others are asked to store it. */
 function stoodIn(): { host: HostedCoordinator; request: Sent; atOrderer: Sent; atThird: Sent } {
   const { host, orderer, call } = updating({ w: 3 })
-  for (const replica of [0, 1, 2]) host.coordinator.peers.announced(replica, REVISION)
   const [request] = sentBy(call()) as [Sent]
   const [next] = sentBy(host.respond(request, { kind: 'refused', code: 'abstains', detail: '' })) as [Sent]
   const writes = sentBy(host.respond(next, { kind: 'assigned', actor: 100 + next.to, counter: 1, floor: 0 }))
@@ -92,19 +89,12 @@ test('a retry asks the replicas in turn for its write, and one refuses twice: it
   expect(host.results).toMatchObject([{ receipt: { reached: 3 } }])
 })
 
-test.for([
-  ['has another version', 'not-current', REVISION],
-  ['abstains beside replicas of 0.5.0', 'abstains', 1],
-] as const)(
-  'an orderer that %s: the update fails without an effect, and asks no other replica',
-  ([, code, revision]) => {
-    const { host, call } = updating()
-    for (const replica of [0, 1, 2]) host.coordinator.peers.announced(replica, revision)
-    const [request] = sentBy(call()) as [Sent]
-    expect(sentBy(host.respond(request, { kind: 'refused', round: 0, code, detail: '' }))).toEqual([])
-    expect(host.results).toMatchObject([{ code: 'QUORATE_CONDITION_FAILED', outcome: 'none' }])
-  },
-)
+test('an orderer that has another version: the update fails without an effect, and asks no other replica', () => {
+  const { host, call } = updating()
+  const [request] = sentBy(call()) as [Sent]
+  expect(sentBy(host.respond(request, { kind: 'refused', round: 0, code: 'not-current', detail: '' }))).toEqual([])
+  expect(host.results).toMatchObject([{ code: 'QUORATE_CONDITION_FAILED', outcome: 'none' }])
+})
 
 test('an orderer that has left a read unanswered: is asked only once it is heard again', () => {
   const { host, orderer, call } = updating()

@@ -4,7 +4,12 @@ import { describe, expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
 import { ALL_FEATURES } from '../../../../src/core/protocol/features.ts'
 import { CLOSE, refusalFor } from '../../../../src/runtime/transport/close-codes.ts'
-import { HANDSHAKE_BYTES_MAX, readHandshake } from '../../../../src/runtime/transport/handshake-frame.ts'
+import {
+  drawNonce,
+  HANDSHAKE_BYTES_MAX,
+  readHandshake,
+  writeIntroduction,
+} from '../../../../src/runtime/transport/handshake-frame.ts'
 import {
   DialerHandshake,
   ListenerHandshake,
@@ -80,8 +85,8 @@ describe('handshake', () => {
       listener: { local: node, clients: () => undefined },
     })
     const { atDialer, atListener } = converse({ dialer, listener })
-    expect(atListener).toMatchObject({ kind: 'done', remote: client, revision: 3 })
-    expect(atDialer).toMatchObject({ kind: 'done', remote: node, revision: 3 })
+    expect(atListener).toMatchObject({ kind: 'done', remote: client, revision: 4 })
+    expect(atDialer).toMatchObject({ kind: 'done', remote: node, revision: 4 })
   })
 
   test.for([
@@ -90,9 +95,9 @@ describe('handshake', () => {
     ['0.3.0', 0x3fff_f7ff],
     ['0.4.0', 0x7fff_f7ff],
     ['a build that lacks one feature', ALL_FEATURES & ~(1 << 29)],
-  ] as const)('%s, as dialer or listener: is refused, and told to pass through 0.5.0', ([, features]) => {
+  ] as const)('%s, as dialer or listener: is refused, and told to pass through 0.7.0', ([, features]) => {
     const refusal = refusalFor(CLOSE.tooOld)
-    expect(refusal).toMatchObject({ errorCode: 'QUORATE_PROTOCOL', reason: expect.stringContaining('0.5.0') as string })
+    expect(refusal).toMatchObject({ errorCode: 'QUORATE_PROTOCOL', reason: expect.stringContaining('0.7.0') as string })
     expect(Buffer.byteLength(refusal.reason)).toBeLessThanOrEqual(123)
     const [old, present] = [{ local: identity('a'), features }, { local: identity('b') }]
     const hello = new DialerHandshake(old, { remoteId: 'b' }).opening
@@ -100,6 +105,20 @@ describe('handshake', () => {
     const dialer = new DialerHandshake(present, { remoteId: 'a' })
     const challenge = new ListenerHandshake(old).receive(dialer.opening)
     expect(challenge.kind === 'send' && dialer.receive(challenge.frame)).toEqual({ kind: 'refused', refusal })
+  })
+
+  test.for([
+    ['0.5.0', 1],
+    ['0.6.0', 2],
+  ] as const)('%s, which has all feature bits: is refused for its revision', ([, revision]) => {
+    const nonce = Buffer.from(drawNonce(ALL_FEATURES))
+    nonce.writeUInt32LE(revision, nonce.length - 4)
+    const introduced = (kind: 'hello' | 'challenge'): Uint8Array =>
+      writeIntroduction({ kind, identity: identity('a'), secured: false, nonce })
+    const present = { local: identity('b') }
+    const refused = { kind: 'refused', refusal: { ...refusalFor(CLOSE.tooOld), closeCode: CLOSE.otherVersion } }
+    expect(new ListenerHandshake(present).receive(introduced('hello'))).toEqual(refused)
+    expect(new DialerHandshake(present, { remoteId: 'a' }).receive(introduced('challenge'))).toEqual(refused)
   })
 
   test.for([
