@@ -46,6 +46,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     args: [...VITEST, '--mode', 'effort', 'test/unit/tools/'],
     env: LONG_EFFORT,
   },
+  parsers: {
+    has: '5,000 mutated, nested and repeated inputs for each parser',
+    args: [...VITEST, 'test/real/quick/parsers.test.ts'],
+    env: LONG_EFFORT,
+  },
   'programs-1': { has: 'the model test, from seed 41 to 1,020', args: programs(41) },
   'programs-2': { has: 'the model test, from seed 1,021 to 2,000', args: programs(1_021) },
   kills: { has: '100 kills of real processes', args: [...VITEST, '--project', 'kills'], env: LONG_EFFORT },

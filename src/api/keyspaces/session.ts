@@ -26,12 +26,14 @@ import { contextToken, parseContextToken } from './context-token.ts'
 import { ownText } from '../../core/base/own-text.ts'
 import type { PutResult } from '../../core/ap/put-plan.ts'
 import type { Exposure, PutCall } from '../../core/requests/coordinator-calls.ts'
+import { Unpacker } from '../../runtime/codec/message-pack.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 
 const KEYS_MAX = 10_000
 const ID_BYTES = 6
 const ID = /^[A-Za-z0-9_-]{8}$/
 const packr = new Packr({ useRecords: false })
+const unpacker = new Unpacker({ mapsAsObjects: false })
 
 const SAFE = { exposedIn: undefined }
 
@@ -245,20 +247,25 @@ function exposuresIn(seen: Pairs): Exposures {
 function parse(token: unknown): readonly [id: string, seen: Pairs] {
   let parts: unknown
   try {
-    parts = typeof token === 'string' ? packr.unpack(Buffer.from(token, 'base64url')) : undefined
+    parts = typeof token === 'string' ? unpacker.unpack(Buffer.from(token, 'base64url')) : undefined
   } catch {
     parts = undefined
   }
   if (Array.isArray(parts) && parts.length === 2) {
     const [id, seen] = parts as readonly unknown[]
     const isId = typeof id === 'string' && ID.test(id)
-    if (isId && Array.isArray(seen) && seen.every(isPair)) return [id, seen as Pairs]
+    if (isId && Array.isArray(seen) && seen.every(isPair) && areDistinct(seen as Pairs)) return [id, seen as Pairs]
   }
   throw notValid()
 }
 
 function notValid(): QuorateError {
   return invalid('the session token is not valid: pass `session.token`, unchanged')
+}
+
+/** Joining the contexts of a repeated name would take quadratic time. */
+function areDistinct(seen: Pairs): boolean {
+  return new Set(seen.map(([name]) => name)).size === seen.length
 }
 
 function isPair(pair: unknown): boolean {

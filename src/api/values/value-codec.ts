@@ -6,18 +6,17 @@ import { Buffer } from 'node:buffer'
 import { Packr } from 'msgpackr'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
+import { Unpacker } from '../../runtime/codec/message-pack.ts'
 import { isLeaf } from './value-kinds.ts'
 import { hasNotes, readWithNotes } from './value-notes.ts'
 import { ValueWriter } from './value-writer.ts'
 
-/**
- * Values share no structures, so each can be decoded alone on any replica. Bytes are copied, so that the application
- * cannot change a record through a buffer that it has read.
- */
-const OPTIONS = { useRecords: false, moreTypes: true, copyBuffers: true } as const
-const codec = new Packr({ ...OPTIONS, mapsAsObjects: true })
+/** Values share no structures, so each can be decoded alone on any replica. */
+const codec = new Packr({ useRecords: false, moreTypes: true })
+/** Bytes are copied, so that the application cannot change a record through a buffer that it has read. */
+const ofObjects = new Unpacker({ mapsAsObjects: true, copyBuffers: true })
 /** For values with notes, which say which maps are objects. */
-const codecOfMaps = new Packr({ ...OPTIONS, mapsAsObjects: false })
+const ofMaps = new Unpacker({ mapsAsObjects: false, copyBuffers: true })
 
 /** The first three bits of MessagePack's `fixstr` (up to 31 bytes), and the first byte of `str 8` (up to 255). */
 const FIXED_TEXT = 0b101
@@ -102,7 +101,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
 
 function unpacked(buffer: Buffer): unknown {
   try {
-    return hasNotes(buffer) ? readWithNotes(buffer, codecOfMaps) : codec.unpack(buffer, buffer.length)
+    return hasNotes(buffer) ? readWithNotes(buffer, ofMaps) : ofObjects.unpack(buffer)
   } catch (cause) {
     const message = `the stored value cannot be decoded: ${errorFrom(cause).message}. Write the key again, or delete it`
     throw new QuorateError('QUORATE_STORAGE', message, { cause })

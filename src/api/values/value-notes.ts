@@ -6,7 +6,7 @@
  * value, as the strings of a "bundle" (msgpackr's extension 0x62) that the value never uses. So readers that do not
  * know them skip them, and get the simpler value.
  */
-import type { Unpackr } from 'msgpackr'
+import type { Unpacker } from '../../runtime/codec/message-pack.ts'
 
 /** The type of a part, where it differs from its MessagePack type. */
 export const NOTE = {
@@ -46,11 +46,11 @@ export function hasNotes(bytes: Uint8Array): boolean {
   return bytes[0] === BUNDLE[0] && bytes[1] === BUNDLE[1]
 }
 
-/** @param codec reads maps as `Map`. */
-export function readWithNotes(bytes: Buffer, codec: Unpackr): unknown {
+/** @param unpacker reads maps as `Map`. */
+export function readWithNotes(bytes: Buffer, unpacker: Unpacker): unknown {
   const end = 2 + bytes.readUInt32BE(2)
-  const [notes] = codec.unpackMultiple(bytes.subarray(end)) as [string]
-  return new Restoring(notes).part(codec.unpack(bytes.subarray(HEAD_BYTES, end)))
+  const notes = unpacker.unpack(bytes.subarray(end, -1)) as string
+  return new Restoring(notes).part(unpacker.unpack(bytes.subarray(HEAD_BYTES, end)))
 }
 
 /** Walks the parts in the order in which they were written. */
@@ -60,7 +60,7 @@ class Restoring {
 
   constructor(notes: string) {
     let at = 0
-    for (const [, steps, note] of notes.matchAll(/([\da-z]+)([A-Z])/g)) {
+    for (const [, steps, note] of notes.matchAll(/([\da-z]+)([A-Z])/gy)) {
       at += Number.parseInt(steps as string, 36)
       this.#notes.set(at, (note as string).toLowerCase())
     }

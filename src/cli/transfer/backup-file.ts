@@ -7,7 +7,7 @@
  * - The last line has the number of keys, so a truncated file is detected.
  */
 import { statSync } from 'node:fs'
-import { invalid } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import {
   afterDrops,
@@ -19,6 +19,7 @@ import type { KeyCopy, SavedKeyspace } from '../../api/backup/backup.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../runtime/codec/bytes.ts'
 import { readRecord, RECORD_LIMITS, writeRecord } from '../../runtime/codec/record-codec.ts'
 import type { FileEntry } from './batches.ts'
+import { checkJsonSize } from './json-size.ts'
 import { repeated, resumed } from './outgoing.ts'
 import { faultAt, linesOf, textOf, type Line } from '../../runtime/system/text-file.ts'
 import { progressToSave } from '../../api/backup/absent-keys.ts'
@@ -79,7 +80,7 @@ export async function checkComplete(file: string, lineCharsMax: number): Promise
   let isFirst = true
   for await (const lines of linesOf(textOf(file), lineCharsMax)) {
     const [first] = lines
-    if (isFirst && first !== undefined) originIn(parsed(first.text) ?? {}, first.line)
+    if (isFirst && first !== undefined) originIn(parsed(first) ?? {}, first.line)
     isFirst &&= first === undefined
     last = lines.at(-1)?.text ?? last
   }
@@ -123,7 +124,7 @@ class PartReader {
 
   #parse({ line, text, isLast }: Line): SavedKey | SavedOptions | undefined {
     if (this.#isEnded) throw faultAt(line, 'something follows the last line of the backup')
-    const content = parsed(text)
+    const content = parsed({ line, text })
     if (content === undefined) throw faultAt(line, isLast ? 'the file is cut off here' : 'this line is damaged')
     const isFirst = this.#line === 0
     this.#line = line
@@ -156,11 +157,13 @@ class PartReader {
   }
 }
 
-function parsed(text: string): object | undefined {
+function parsed({ line, text }: Pick<Line, 'line' | 'text'>): object | undefined {
   try {
+    checkJsonSize(text)
     const content: unknown = JSON.parse(text)
     return typeof content === 'object' && content !== null ? content : undefined
-  } catch {
+  } catch (error) {
+    if (error instanceof QuorateError) throw faultAt(line, error.message)
     return undefined
   }
 }
@@ -190,7 +193,8 @@ function originIn(content: object, line: number): Origin {
 }
 
 function definitionOf(given: unknown, line: number): KeyspaceDefinition {
-  const definition = parseDefinition(JSON.stringify(given) ?? '')
+  const isFlat = Array.isArray(given) && given.flat().every((field) => typeof field !== 'object')
+  const definition = isFlat ? parseDefinition(JSON.stringify(given)) : undefined
   if (definition === undefined) throw damagedAt(line)
   return definition
 }

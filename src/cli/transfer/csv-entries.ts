@@ -105,12 +105,23 @@ async function firstRows(head: string, delimiter: string): Promise<readonly Row[
   return rows
 }
 
+/**
+ * For each row that is not as wide as the first, the parser builds an error and discards it, which takes 30 µs for a blank line. So
+ * every row is the first one to it.
+ */
+class RaggedParser extends Parser {
+  override push(cells: unknown): boolean {
+    Object.assign(this.info, { records: 0 })
+    return super.push(cells)
+  }
+}
+
 async function* rowsOf(
   text: AsyncIterable<string> | readonly string[],
   { delimiter, isSpaced }: CsvForm,
   charsMax: number,
 ): AsyncGenerator<Row[]> {
-  const parser = new Parser({
+  const parser = new RaggedParser({
     delimiter,
     ltrim: isSpaced,
     record_delimiter: ['\r\n', '\n', '\r'],

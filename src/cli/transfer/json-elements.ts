@@ -15,6 +15,8 @@ export interface JsonPart extends Line {
 /** No valid value exceeds these limits, and they are reached long before the limit on characters. */
 const DEPTH_MAX = 10_000
 const CHARS_PER_TOKEN = 4
+/** A token takes some 40 bytes as a string of its own, so this many are joined into one. */
+const TOKENS_JOINED = 4_096
 
 /** The elements of a list; of an object, the elements of the fields that are lists, and the other fields whole. */
 export function partsOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
@@ -43,6 +45,14 @@ async function* split(pieces: AsyncIterable<string>, splitter: Splitter): AsyncG
   }
 }
 
+/** A part whose end has not been read yet. Its text is that of `joined`, and then of `tokens`. */
+interface OpenPart {
+  readonly line: number
+  readonly joined: string[]
+  readonly tokens: string[]
+  depth: number
+}
+
 class Splitter extends Tokenizer {
   readonly parts: JsonPart[] = []
   line = 1
@@ -55,7 +65,7 @@ class Splitter extends Tokenizer {
   #field: string | undefined
   #previous: TokenType | undefined
   #number = ''
-  #part: { readonly line: number; readonly tokens: string[]; depth: number } | undefined
+  #part: OpenPart | undefined
   /** Characters since the end of the last part. */
   #chars = 0
 
@@ -95,7 +105,8 @@ class Splitter extends Tokenizer {
     const isInList = this.#open.at(-1) === TokenType.LEFT_BRACKET
     if (this.#part === undefined && !closes && token !== TokenType.COMMA && token !== TokenType.COLON) {
       const isField = this.#previous === TokenType.COLON && token !== TokenType.LEFT_BRACKET
-      if (isInList || isField || this.#into === 'values') this.#part = { line: this.line, tokens: [], depth: 0 }
+      if (isInList || isField || this.#into === 'values')
+        this.#part = { line: this.line, joined: [], tokens: [], depth: 0 }
       else if (this.#open.length === 0 && !opens) throw faultAt(this.line, 'a value is outside the list')
       else if (token === TokenType.STRING) this.#field = value as string
     }
@@ -111,14 +122,15 @@ class Splitter extends Tokenizer {
       token === TokenType.NUMBER ? this.#number : token === TokenType.STRING ? JSON.stringify(value) : String(value),
     )
     part.depth += opens ? 1 : closes ? -1 : 0
-    if (part.depth > DEPTH_MAX || part.tokens.length > this.#charsMax / CHARS_PER_TOKEN) {
+    // With spaces, two numbers without a comma do not become one.
+    if (part.tokens.length === TOKENS_JOINED) part.joined.push(part.tokens.splice(0).join(' '))
+    if (part.depth > DEPTH_MAX || part.joined.length * TOKENS_JOINED > this.#charsMax / CHARS_PER_TOKEN) {
       throw faultAt(part.line, 'the entry that begins here has more parts, or is nested deeper, than a value can')
     }
     if (part.depth > 0) return
-    // With spaces, two numbers without a comma do not become one.
     this.parts.push({
       line: part.line,
-      text: part.tokens.join(' '),
+      text: [...part.joined, ...part.tokens].join(' '),
       isLast: false,
       field: this.#field,
       isElement: isInList,

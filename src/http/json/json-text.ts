@@ -21,7 +21,12 @@ export function valueText(value: unknown, stored: readonly unknown[] = [value]):
     const shown = showable.call(this, key, given)
     return typeof shown === 'number' && !Number.isFinite(shown) ? String(shown) : shown
   }
-  return JSON.stringify(value, showNumbers) ?? 'null'
+  try {
+    return JSON.stringify(value, showNumbers) ?? 'null'
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause
+    throw new QuorateError('QUORATE_LIMIT', 'the value is too long for JSON, or nested too deeply', { cause })
+  }
 }
 
 const PLAIN_DEPTH_MAX = 16

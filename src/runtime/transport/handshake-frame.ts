@@ -5,8 +5,9 @@
  * sees it. A later version may change everything after the first element.
  */
 import { randomFillSync } from 'node:crypto'
-import { Packr, Unpackr } from 'msgpackr'
+import { Packr } from 'msgpackr'
 import { HAS_REVISION, REVISION } from '../../core/protocol/features.ts'
+import { Unpacker } from '../codec/message-pack.ts'
 import { KEY_ID_BYTES } from './key-id.ts'
 import type { LinkIdentity, ReplicaSettings } from './transport.ts'
 
@@ -57,9 +58,9 @@ export type HandshakeFrame = Introduction | Proof | { readonly kind: 'other-vers
 
 const KINDS = { hello: 1, challenge: 2, proof: 3, welcome: 4 } as const
 
-// Maps stay maps, so that no untrusted key becomes a property. Records are off, so that no peer defines a shape.
 const packr = new Packr({ useRecords: false })
-const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false })
+// Maps stay maps, so that no untrusted key becomes a property.
+const unpacker = new Unpacker({ mapsAsObjects: false })
 
 /**
  * A nonce for an introduction, with the features that this side understands (core/protocol/features.ts).
@@ -130,7 +131,7 @@ export function readHandshake(bytes: Uint8Array): HandshakeFrame {
   if (bytes.length > HANDSHAKE_BYTES_MAX) return { kind: 'malformed' }
   let fields: unknown
   try {
-    fields = unpackr.unpack(bytes)
+    fields = unpacker.unpack(bytes)
   } catch {
     return { kind: 'malformed' }
   }

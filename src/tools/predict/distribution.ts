@@ -5,6 +5,7 @@
  * picks the value within that component, by inversion. Nothing is allocated for a draw.
  */
 import { invalid } from '../../core/base/errors.ts'
+import { shown as shownValue } from '../../core/base/shape.ts'
 import type { Uniforms } from './uniforms.ts'
 
 /** Mean 1 / `lambda` milliseconds; `lambda` in 1/ms. */
@@ -120,9 +121,7 @@ export function checkNumber(value: unknown, { name, min }: { readonly name: stri
 }
 
 function shown(value: unknown): string {
-  if (value === undefined) return 'missing'
-  // JSON has no NaN and no infinity.
-  return typeof value === 'number' ? String(value) : (JSON.stringify(value) ?? typeof value).slice(0, 60)
+  return value === undefined ? 'missing' : shownValue(value)
 }
 
 const EXPONENTIAL = 0

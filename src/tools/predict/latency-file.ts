@@ -1,6 +1,7 @@
 /** Latencies from the text of a file: a profile in JSON, or what was measured, in JSON or as columns. */
 import { parse } from 'csv-parse/sync'
 import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
 import { latenciesOfRows, type OnColumn, type Row } from './latency-table.ts'
 import type { Latencies, ReplicaLatencies } from './latencies.ts'
 import { parseProfile } from './profile-file.ts'
@@ -60,10 +61,16 @@ function isMeasured(given: unknown): boolean {
   return !Object.values(first).some((field) => typeof field === 'object' && field !== null)
 }
 
+/** Each item gets a cell for every field of any item, which is quadratic if they share none. */
+const CELLS_PER_FIELD_MAX = 32
+
 function rowsOfList(list: readonly unknown[]): Row[] {
   if (list.length > ROWS_MAX)
     throw invalid(`the list has more than ${ROWS_MAX} items, which is the limit: keep a sample`)
-  const titles = [...new Set(list.flatMap((item) => (isObject(item) ? Object.keys(item) : [])))]
+  const fields = list.flatMap((item) => (isObject(item) ? Object.keys(item) : []))
+  const titles = [...new Set(fields)]
+  if (titles.length * list.length > CELLS_PER_FIELD_MAX * (fields.length + list.length))
+    throw invalid(`the items of the list have ${titles.length} different fields: give them the same ones`)
   const rows = list.map((item, at): Row => {
     const cells = isObject(item) ? titles.map((title) => item[title]) : Array.isArray(item) ? item : [item]
     return { place: `item ${at + 1}`, cells: cells.map(cellText) }
@@ -73,7 +80,7 @@ function rowsOfList(list: readonly unknown[]): Row[] {
 
 function cellText(cell: unknown): string {
   if (cell === undefined || cell === null) return ''
-  return typeof cell === 'string' ? cell : JSON.stringify(cell)
+  return typeof cell === 'string' ? cell : shown(cell)
 }
 
 function isObject(item: unknown): item is Readonly<Record<string, unknown>> {

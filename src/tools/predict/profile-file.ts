@@ -1,5 +1,6 @@
 /** Latency profiles in JSON. */
 import { invalid } from '../../core/base/errors.ts'
+import { shown } from '../../core/base/shape.ts'
 import { checkDistribution, checkNumber, type Distribution } from './distribution.ts'
 import type { Latencies, ReplicaLatencies } from './latencies.ts'
 
@@ -41,7 +42,7 @@ function namedIn(named: Fields, name: string): Latencies {
   const { base } = fields
   if (base === undefined) return latenciesIn(fields, `${name}.`)
   if (typeof base !== 'string' || !Object.hasOwn(named, base)) {
-    throw invalid(`${name}.base is ${JSON.stringify(base)}: use the name of another profile in the file`)
+    throw invalid(`${name}.base is ${shown(base)}: use the name of another profile in the file`)
   }
   const based = fieldsOf(named[base], base)
   if (based['base'] !== undefined) throw invalid(`${name}.base is ${base}, which has a base itself`)

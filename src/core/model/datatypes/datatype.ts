@@ -206,13 +206,22 @@ function statesOf(versions: readonly Version[]): Uint8Array[] {
 }
 
 function counterOf(states: readonly Uint8Array[]): CounterState {
-  return states.length === 1
-    ? decodeCounter(states[0] as Uint8Array)
-    : states.map(decodeCounter).reduce(joinCounters, [])
+  return joined(states, decodeCounter, joinCounters) ?? []
 }
 
 function fieldsOf(states: readonly Uint8Array[]): FieldState {
-  return states.map(decodeFields).reduce(joinFields, NO_FIELDS)
+  return joined(states, decodeFields, joinFields) ?? NO_FIELDS
+}
+
+/** Joins by halves, since adding one state after the other would copy the result for each of them. */
+function joined<State>(
+  states: readonly Uint8Array[],
+  decode: (bytes: Uint8Array) => State,
+  join: (a: State, b: State) => State,
+): State | undefined {
+  if (states.length <= 1) return states[0] && decode(states[0])
+  const half = states.length >> 1
+  return join(joined(states.slice(0, half), decode, join) as State, joined(states.slice(half), decode, join) as State)
 }
 
 function byTime(a: TypedField, b: TypedField): number {

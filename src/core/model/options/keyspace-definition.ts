@@ -152,7 +152,8 @@ export function parseDefinition(text: string): KeyspaceDefinition | undefined {
   if (typeof n !== 'number' || !Number.isInteger(n) || n < 1 || n > POSITIONS_MAX) return undefined
   if (!isQuorumText(read, n) || !isQuorumText(write, n)) return undefined
   const flags = FLAGS.filter((flag) => given.includes(flag))
-  if (flags.join() !== given.join() || flags.some((flag) => (flag === 'sloppy') === (mode === 'cp'))) return undefined
+  if (flags.length !== given.length || flags.some((flag, at) => flag !== given[at])) return undefined
+  if (flags.some((flag) => (flag === 'sloppy') === (mode === 'cp'))) return undefined
   const revised = changes === undefined ? undefined : parseRevision(changes, (quorum) => isQuorumText(quorum, n))
   if (changes !== undefined && revised === undefined) return undefined
   const flagged = Object.fromEntries(flags.map((flag) => [flag, true]))

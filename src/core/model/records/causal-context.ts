@@ -11,7 +11,7 @@
  * Both are flat, sorted lists `actor, counter, actor, counter, …`, so a context takes two small arrays. Contexts are
  * never changed in place.
  */
-import { cloudCovers, cloudHas, unionOf, highestIn, NO_DOTS } from './dot-cloud.ts'
+import { cloudCovers, cloudHas, unionOf, highestIn, NO_DOTS, placeOf } from './dot-cloud.ts'
 
 /**
  * The set of writes that a reader or writer has seen: a version vector, plus dots beyond it. A *dot* identifies one write: the
@@ -52,8 +52,8 @@ export function isClock(context: CausalContext): boolean {
 /** The counter up to which all dots of the actor are included; 0 if there are none. */
 export function seenUpTo(context: CausalContext, actor: number): number {
   const { vector } = context
-  for (let i = 0; i < vector.length; i += 2) if (vector[i] === actor) return vector[i + 1] as number
-  return 0
+  const at = placeOf(vector, actor, 0)
+  return at < vector.length && vector[at] === actor ? (vector[at + 1] as number) : 0
 }
 
 export function hasDot(context: CausalContext, dot: { readonly actor: number; readonly counter: number }): boolean {
@@ -124,11 +124,12 @@ export function isEmpty(context: CausalContext): boolean {
 
 /** Builds a context from lists that may be unsorted or overlap, such as input from outside. The result is canonical. */
 export function contextFromPairs(parts: { vector: readonly number[]; cloud: readonly number[] }): CausalContext {
-  let vector: readonly number[] = NONE
+  const highest = new Map<number, number>()
   for (let i = 0; i + 1 < parts.vector.length; i += 2) {
-    const pair = [parts.vector[i] as number, parts.vector[i + 1] as number]
-    if (pair[1] !== 0) vector = mergePairs(vector, pair)
+    const [actor, counter] = [parts.vector[i] as number, parts.vector[i + 1] as number]
+    if (counter > (highest.get(actor) ?? 0)) highest.set(actor, counter)
   }
+  const vector = [...highest].toSorted(([a], [b]) => a - b).flat()
   return parts.cloud.length === 0 ? { vector, cloud: NONE } : compact(vector, parts.cloud)
 }
 
@@ -184,14 +185,19 @@ function mergeAll(a: readonly number[], b: readonly number[]): number[] {
 
 /** The canonical form: dots that follow the vector without a gap become part of it. */
 function compact(vector: readonly number[], ...clouds: readonly (readonly number[])[]): CausalContext {
-  let seen: CausalContext = { vector, cloud: NONE }
+  const before: CausalContext = { vector, cloud: NONE }
+  /** The actors whose counters rise. The spans come in order, so only the last can rise again. */
+  const risen: number[] = []
   const cloud = unionOf(clouds, (actor, from, to) => {
-    const upTo = seenUpTo(seen, actor)
+    const hasRisen = risen.at(-2) === actor
+    const upTo = hasRisen ? (risen.at(-1) as number) : seenUpTo(before, actor)
     if (from > upTo + 1) return false
-    if (to > upTo) seen = { vector: mergePairs(seen.vector, [actor, to]), cloud: NONE }
+    if (to <= upTo) return true
+    if (hasRisen) risen[risen.length - 1] = to
+    else risen.push(actor, to)
     return true
   })
-  return { vector: seen.vector, cloud }
+  return { vector: risen.length === 0 ? vector : mergePairs(vector, risen), cloud }
 }
 
 /** A vector or a cloud with other actors, sorted again. */

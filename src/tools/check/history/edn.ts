@@ -12,6 +12,7 @@ export interface EdnForm {
 
 const CLOSES: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}' }
 const DEPTH_MAX = 200
+const QUOTED_THRICE = `${'\\'.repeat(7)}"`
 const SPACE = /[\s,]/
 /** The characters that end a number, keyword or symbol. */
 const DELIMITER = /[\s,()[\]{}";]/
@@ -81,7 +82,15 @@ class EdnReader {
     return index === -1 ? this.#text.length : index
   }
 
+  /** Tags and discarded values nest too, without any bracket. */
   #value(): Edn {
+    if (++this.#depth > DEPTH_MAX) throw this.#wrong(`more than ${DEPTH_MAX} values are nested`)
+    const value = this.#nextValue()
+    this.#depth--
+    return value
+  }
+
+  #nextValue(): Edn {
     this.#skip()
     const char = this.#text[this.#at]
     if (char === undefined) throw this.#wrong('the text ends in the middle of a value')
@@ -96,14 +105,12 @@ class EdnReader {
     const items: Edn[] = []
     const line = this.#line
     const close = CLOSES[opening]
-    if (++this.#depth > DEPTH_MAX) throw this.#wrong(`more than ${DEPTH_MAX} values are nested`)
     this.#at++
     for (this.#skip(); this.#text[this.#at] !== close; this.#skip()) {
       if (this.#at >= this.#text.length) throw refused(line, `the "${opening}" is never closed`)
       items.push(this.#value())
     }
     this.#at++
-    this.#depth--
     return items
   }
 
@@ -111,14 +118,22 @@ class EdnReader {
     const items = this.#items('{')
     if (items.length % 2 !== 0) throw this.#wrong('a map has a key without a value')
     const fields: [string, Edn][] = []
-    for (let i = 0; i < items.length; i += 2) fields.push([nameOf(items[i] as Edn), items[i + 1] as Edn])
+    for (let i = 0; i < items.length; i += 2) fields.push([this.#fieldName(items[i] as Edn), items[i + 1] as Edn])
     return Object.fromEntries(fields)
+  }
+
+  /** The name of a key that has a map in it quotes the names of that map, so each level would double the backslashes. */
+  #fieldName(key: Edn): string {
+    const name = nameOf(key)
+    if (typeof key !== 'string' && name.includes(QUOTED_THRICE))
+      throw this.#wrong('the keys of a map are nested too deeply')
+    return name
   }
 
   #tagged(): Edn {
     this.#at++
     const char = this.#text[this.#at]
-    if (char === '{') return this.#items('{').toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))
+    if (char === '{') return sorted(this.#items('{'))
     // A pattern such as #"a+" is its text, and ##Inf a word.
     if (char === '"') return this.#string()
     const tag = this.#token()
@@ -171,6 +186,11 @@ class EdnReader {
   #wrong(problem: string): Error {
     return refused(this.#line, problem)
   }
+}
+
+function sorted(items: readonly Edn[]): Edn[] {
+  const named = items.map((item) => ({ item, name: nameOf(item) }))
+  return named.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map(({ item }) => item)
 }
 
 function nameOf(key: Edn): string {

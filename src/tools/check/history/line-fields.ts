@@ -1,4 +1,5 @@
 /** The fields that history lines share, and their validation. */
+import { shown } from '../../../core/base/shape.ts'
 
 /** The fields of every operation's lines, for any kind of key. */
 export interface OperationLine {
@@ -57,6 +58,6 @@ export function unmet(fields: Fields, requirements: readonly Requirement[]): str
   const requirement = requirements.find(([name, meets]) => !meets(fields[name]))
   if (requirement === undefined) return undefined
   const [name, , must] = requirement
-  const found = fields[name] === undefined ? 'and is missing' : `not ${JSON.stringify(fields[name])}`
+  const found = fields[name] === undefined ? 'and is missing' : `not ${shown(fields[name])}`
   return `"${name}" must be ${must}, ${found}`
 }

@@ -180,6 +180,19 @@ test.for([
   })
 })
 
+test.for([
+  ['numbers', (at: number) => at],
+  ['objects', (at: number) => ({ name: `user ${at}`, tags: [] })],
+] as const)('an indented object of 30 MB of %s: is refused within a heap of 128 MB', async ([, valueOf]) => {
+  const entries = Array.from({ length: 1_500_000 }, (_, at) => [`key-${at}`, valueOf(at)])
+  const text = `${JSON.stringify(Object.fromEntries(entries), undefined, 1).slice(0, 30e6)}}`
+  const command = [sharedCli(), 'import', 'large', fileOf(text, '.json'), '--replica', cluster.urls['a'] as string]
+  await expect(promisify(execFile)(process.execPath, ['--max-old-space-size=128', ...command])).rejects.toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching('line 1') as unknown,
+  })
+})
+
 test('a formula behind a line end: begins no line of a CSV file, and comes back', async () => {
   const entries = { '\n=1': '\n=2', b: 'text\n@SUM(1)', c: ' =3' }
   await cluster.store.map('formulas').setMany(entries)

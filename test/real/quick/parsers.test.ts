@@ -1,0 +1,45 @@
+/** Input from outside costs no more than its size, in every parser. `npm run test:long -- --part parsers` tries far more. */
+import fc from 'fast-check'
+import { Packr, Unpackr } from 'msgpackr'
+import { expect, test } from 'vitest'
+import { effort } from '../../support/effort.ts'
+import { fuzz } from '../../support/fuzz/fuzz.ts'
+import { MESSAGE_PACK, PARSERS } from '../../support/fuzz/parsers.ts'
+
+const INPUTS = effort({ quick: 100, long: 5_000 })
+
+test.for(Object.entries(PARSERS))(
+  '%s: each gives a result or a coded error, at a cost that follows its size',
+  { timeout: effort({ quick: 300_000, long: 1_200_000 }) },
+  async ([name, parser]) => {
+    const { inputs, accepted, slowest } = await fuzz(parser, INPUTS)
+    expect(Math.min(accepted, inputs - accepted), 'some inputs are accepted, and some refused').toBeGreaterThan(0)
+    const cost = `the slowest took ${slowest.ms.toFixed(1)} ms for ${slowest.bytes} bytes`
+    if (effort({ quick: false, long: true }))
+      process.stdout.write(`${name}: ${inputs} inputs, ${accepted} accepted; ${cost}\n`)
+  },
+)
+
+const valid = fc.constant(new Packr().pack([1, 'two']))
+
+test('the fuzzer finds a decoder that follows references', async () => {
+  const unpackr = new Unpackr({ useRecords: false })
+  const parser = {
+    ...MESSAGE_PACK,
+    valid,
+    parse: (input: Buffer): unknown => unpackr.unpack(input),
+    refuses: () => true,
+  }
+  await expect(fuzz(parser, 100)).rejects.toHaveProperty(
+    'cause.cause.message',
+    expect.stringMatching('far larger result'),
+  )
+})
+
+test('the fuzzer finds a parser that takes quadratic time, and one that throws an error without a code', async () => {
+  const words = ['a']
+  const quadratic = { valid, words, bytesMax: 2 ** 16, parse: (input: Buffer) => /a+b$/.test(input.toString()) }
+  await expect(fuzz(quadratic, 500)).rejects.toHaveProperty('cause.cause.message', expect.stringMatching('may take'))
+  const uncoded = { valid, parse: (input: Buffer): unknown => JSON.parse(input.toString()) }
+  await expect(fuzz(uncoded, 100)).rejects.toHaveProperty('cause.cause.name', 'SyntaxError')
+})
