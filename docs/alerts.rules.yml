@@ -135,10 +135,10 @@ groups:
           summary: '{{ $labels.instance }} has been catching up for ten minutes'
           runbook: docs/operate/runbook.md#a-disk-is-lost
       - alert: QuorateLeaderChanged
-        # A lock has another generation for each holder.
+        # A lock has another generation for each holder. In 0.7.0 a pseudonym, which begins with #, can stand for a lock.
         # In a deploy, each process that was replaced may have handed its leadership on.
         expr: >-
-          changes(quorate_leader_generation{group!~"lock:.*"}[10m])
+          changes(quorate_leader_generation{group!~"lock:.*|#.*"}[10m])
           > 3 + scalar(count(quorate_steady_clock_seconds_total < 660) or vector(0))
         labels:
           severity: warning
@@ -146,12 +146,15 @@ groups:
           summary: Group {{ $labels.group }} had several leaders within ten minutes
           runbook: docs/operate/runbook.md#leader-changed
       - alert: QuorateNoLeader
-        expr: max by (group) (quorate_leader_here{group!~"lock:.*"}) == 0
+        # The leader may be a client, or its scrape may fail. The others then still know of it.
+        expr: >-
+          max by (group) (quorate_leader_here{group!~"lock:.*|#.*"}) == 0
+          unless on (group) quorate_leader_known == 1
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: Nobody that is scraped leads group {{ $labels.group }}
+          summary: Group {{ $labels.group }} has no leader
           runbook: docs/operate/runbook.md#leader-changed
       - alert: QuorateHintsGrowing
         expr: quorate_hint_bytes > 0 and deriv(quorate_hint_bytes[15m]) > 0
@@ -175,10 +178,10 @@ groups:
           summary: Clocks of replicas are apart, or one of them does not keep its rate
           runbook: docs/operate/runbook.md#clock-trouble
       - alert: QuorateFenced
-        # A counter that begins above 0 has no increase yet.
+        # A counter that begins above 0 has no increase yet. One that has only missed some scrapes is not new.
         expr: >-
           increase(quorate_fenced_total[5m]) > 0
-          or (quorate_fenced_total > 0 unless quorate_fenced_total offset 5m)
+          or (quorate_fenced_total > 0 unless last_over_time(quorate_fenced_total[1d] offset 5m))
         labels:
           severity: warning
         annotations:
@@ -188,7 +191,7 @@ groups:
         # The first scrape of a process can show a loss already.
         expr: >-
           increase(quorate_lost_updates_total[15m]) > 0
-          or (quorate_lost_updates_total > 0 unless quorate_lost_updates_total offset 15m)
+          or (quorate_lost_updates_total > 0 unless last_over_time(quorate_lost_updates_total[1d] offset 15m))
         labels:
           severity: warning
         annotations:

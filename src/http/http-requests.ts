@@ -38,7 +38,7 @@ import { KvRoutes } from './routes/kv-routes.ts'
 import { MapRoutes } from './routes/map-routes.ts'
 import { METRICS_TYPE, metricsText } from './routes/prometheus.ts'
 import { refreshSizes, reportOf } from './routes/report.ts'
-import { visibleHealth } from './routes/visible-health.ts'
+import { Pseudonyms, visibleHealth } from './routes/visible-health.ts'
 import { WatchRoutes } from './routes/watch-routes.ts'
 
 export interface RequestOptions {
@@ -86,6 +86,7 @@ export class HttpRequests {
   readonly #options: RequestOptions
   readonly #store: Store
   readonly #access: HttpAccess
+  readonly #pseudonyms: Pseudonyms
   readonly #streams: EventStreams
   readonly #bodies: Bodies
   /** By the first segment of their paths. */
@@ -134,6 +135,7 @@ export class HttpRequests {
     this.#options = options
     this.#store = store
     this.#access = new HttpAccess(store, options.secret, options.isExposed)
+    this.#pseudonyms = new Pseudonyms(this.#access.sharedSecret)
     this.#streams = new EventStreams(limits, (emit) => store.observe(emit))
     const self = { id: store.id, report: () => reportOf(store) }
     this.#cluster = options.cluster ?? new ClusterWatch({ sources: [self] })
@@ -223,7 +225,8 @@ export class HttpRequests {
   #keyspaceRoute(first: 'kv' | 'map'): Route {
     return {
       GET: (routed) => this.#keys[first].scan(this.#keyRequest(routed)),
-      PATCH: (routed) => alterAnswer(this.#store, this.#keyRequest(routed), this.#limits),
+      PATCH: (routed) =>
+        alterAnswer(this.#store, this.#keyRequest(routed), this.#limits, this.#access.callerOf(routed.request)),
       DELETE: (routed) => dropAnswer(this.#store, this.#keyRequest(routed), this.#limits),
     }
   }
@@ -235,7 +238,7 @@ export class HttpRequests {
   }
 
   #healthFor(request: IncomingMessage): Health {
-    return visibleHealth(this.#store.health(), this.#access.senderOf(request))
+    return visibleHealth(this.#store.health(), this.#access.senderOf(request), this.#pseudonyms)
   }
 
   async #metrics(request: IncomingMessage): Promise<Answer> {

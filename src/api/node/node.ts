@@ -90,7 +90,7 @@ export class Node extends Store {
   }
 
   /** @internal For the access checks of the HTTP server. */
-  get httpHooks(): Pick<Mesh, 'clientListeners' | 'settings'> {
+  get httpHooks(): Pick<Mesh, 'clientListeners' | 'links' | 'settings'> {
     return this.#wiring.mesh
   }
 

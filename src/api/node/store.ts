@@ -22,6 +22,7 @@ import type { Notice } from '../../core/protocol/notice.ts'
 import type { DropResult } from '../../core/registry/drop.ts'
 import type { EnumerateResult } from '../../core/registry/enumerate.ts'
 import { firstStep, stepAfter, type WantedOptions } from '../../core/registry/revision-steps.ts'
+import type { Caller } from '../../runtime/access/granted-rights.ts'
 import { traced } from '../../runtime/telemetry/telemetry.ts'
 import { checked, NOTHING, optionsOf, type ApHandleOptions, type CallOptions } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
@@ -344,7 +345,17 @@ export abstract class Store {
    * Throws `QUORATE_INVALID_OPTION` for an option that cannot be changed and for an unknown keyspace, `QUORATE_QUORUMS_DISJOINT`,
    * `QUORATE_UNAVAILABLE`, `QUORATE_TIMEOUT`, `QUORATE_FORBIDDEN`, `QUORATE_ABORTED`, `QUORATE_CLOSED`.
    */
-  async alterKeyspace(name: string, options: AlterOptions, given: CallOptions = NOTHING): Promise<AlteredKeyspace> {
+  alterKeyspace(name: string, options: AlterOptions, given: CallOptions = NOTHING): Promise<AlteredKeyspace> {
+    return this.alterFor(undefined, name, options, given)
+  }
+
+  /** @internal As `alterKeyspace`, if a sender from outside has the right to it too. */
+  async alterFor(
+    sender: Caller | undefined,
+    name: string,
+    options: AlterOptions,
+    given: CallOptions,
+  ): Promise<AlteredKeyspace> {
     const how = checked(() => optionsOf(given, CALL_FIELDS, 'an alteration'))
     const { coordinator, gate, limits, membership, changes } = this.#parts
     const present = await this.#handles.registered(name)
@@ -364,6 +375,10 @@ export abstract class Store {
       return definition
     })
     const moves = wanted.n !== before.n
+    for (const caller of [sender, gate.granted])
+      caller?.check(name, moves ? `changing n of ${name}` : `alter in ${name}`, (rights) =>
+        rights.toAlter({ changesCopies: moves }),
+      )
     const survived = survivalIfFormed(present, this.#parts)
     if (moves) await changes.setCopies(present, wanted.n, how)
     // A change of n alone needs no step that involves all replicas.

@@ -66,7 +66,7 @@ export class ClusterReports {
   checkRights(what: string, keyspace?: string): void {
     const { granted } = this.#config
     if (keyspace === undefined) granted.checkMembership(what)
-    else granted.checkReadsAll(keyspace, what)
+    else granted.check(keyspace, what, (rights) => rights.toReadFrom(''))
   }
 
   /** Members that are not done after `timeoutMs` count as unknown. Throws `QUORATE_ABORTED` and `QUORATE_CLOSED`. */

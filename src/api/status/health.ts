@@ -15,6 +15,8 @@ export interface GroupHealth {
   readonly leader: Leader | undefined
   /** Whether this process leads, checked against the clock now. */
   readonly isHere: boolean
+  /** Whether this process knows of a leader whose lease has not ended, wherever that runs. */
+  readonly isLed?: boolean
   /** The remaining lease of this process; 0 if it does not lead. */
   readonly leaseLeftMs: number
 }

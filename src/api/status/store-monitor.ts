@@ -350,7 +350,8 @@ export class StoreMonitor {
       if (known?.isHere === true && leaseLeftMs === 0) continue
       groups.set(group, { group, leader, isHere: candidate.leads(nowMs), leaseLeftMs })
     }
-    return [...groups.values()]
+    const led = coordinator.seats.ledGroups(nowMs)
+    return [...groups.values()].map((one) => ({ ...one, isLed: led.has(one.group) }))
   }
 }
 

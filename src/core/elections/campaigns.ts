@@ -128,6 +128,13 @@ export class Campaigns {
     return this.#seats
   }
 
+  /** @internal The groups in which a seat or an observer knows of a leader whose lease has not ended. */
+  ledGroups(nowMs: number): ReadonlySet<string> {
+    const seats = [...this.#seats].filter(({ candidate }) => candidate.leader(nowMs) !== undefined)
+    const watches = [...this.#watches].filter(({ observer }) => observer.leader(nowMs) !== undefined)
+    return new Set([...seats, ...watches].map(({ group }) => group))
+  }
+
   /** Begins to campaign. Throws `QUORATE_OVERLOADED`. */
   open({ tag, group, holder, leaseMs, fences, above, isTrying, quorums }: CampaignPlan, now: Now, step: Step): Seat {
     this.#checkRoom()

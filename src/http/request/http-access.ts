@@ -8,12 +8,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Rights } from '../../core/model/options/rights.ts'
 import type { ClientTable, KnownClient } from '../../runtime/access/client-table.ts'
-import { whyForbidden } from '../../runtime/access/granted-rights.ts'
+import { whyForbidden, type Caller } from '../../runtime/access/granted-rights.ts'
 import type { Store } from '../../api/node/store.ts'
 import { parseAddress, type RequestAddress } from './address.ts'
 import { knowsSecret, sentIn } from './secret-guard.ts'
 import type { Node } from '../../api/node/node.ts'
-import type { Secret } from '../../runtime/transport/key-id.ts'
+import { usedOf, type Secret } from '../../runtime/transport/key-id.ts'
 
 /** `everything` if no authentication is required, or with the secret of the HTTP server. `nothing` for an unknown sender. */
 export type Sender = 'everything' | 'nothing' | KnownClient
@@ -80,6 +80,11 @@ export class HttpAccess {
     return this.#store.clients !== undefined
   }
 
+  /** A secret that the other processes of the cluster have too. */
+  get sharedSecret(): string | undefined {
+    return usedOf(this.#store.httpHooks?.links.secret) ?? usedOf(this.#secret)
+  }
+
   close(): void {
     this.#store.httpHooks?.clientListeners.delete(this.#review)
   }
@@ -114,6 +119,20 @@ export class HttpAccess {
     if (this.#secret !== undefined ? knowsSecret(request, this.#secret) : clients === undefined) return 'everything'
     const [, name, secret] = /^([^:]+):([^]+)$/.exec(sentIn(request) ?? '') ?? []
     return (name !== undefined && secret !== undefined && clients?.named(name, secret)) || 'nothing'
+  }
+
+  /** The sender, for a call whose rights depend on its body. It is `undefined` if it may do everything. */
+  callerOf(request: IncomingMessage): Caller | undefined {
+    const sender = this.senderOf(request)
+    if (sender === 'everything') return undefined
+    // The client can have been removed since its request was checked.
+    if (sender === 'nothing') throw new QuorateError('QUORATE_UNAUTHORIZED', 'the client is no longer known')
+    return {
+      check: (keyspace, what, needs) => {
+        const lacks = needs(sender.rights.in(keyspace))
+        if (lacks !== undefined) throw forbidden(sender, what, lacks)
+      },
+    }
   }
 
   /** Throws `QUORATE_FORBIDDEN` if the client may not make this request. */

@@ -7,16 +7,22 @@ import type { Store } from '../../api/node/store.ts'
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { AlterOptions } from '../../core/model/options/alter-options.ts'
+import type { Caller } from '../../runtime/access/granted-rights.ts'
 import { jsonText } from '../json/json-text.ts'
 import { valueAnswer, errorAnswer, jsonAnswer, type Answer } from '../request/answer.ts'
 import type { HttpLimits } from '../request/http-limits.ts'
 import { callOptionsOf, type KeyRequest, type KvRequest } from '../request/kv-request.ts'
 
 /** `PATCH /map/:name` or `/kv/:name`. The body has the new options, as for `store.alterKeyspace`. */
-export async function alterAnswer(store: Store, request: KvRequest, limits: HttpLimits): Promise<Answer> {
+export async function alterAnswer(
+  store: Store,
+  request: KvRequest,
+  limits: HttpLimits,
+  sender: Caller | undefined,
+): Promise<Answer> {
   const options = callOptionsOf(request, ['timeoutMs'], limits)
   const wanted = (await request.body()) as AlterOptions
-  return jsonAnswer(200, await store.alterKeyspace(request.keyspace, wanted, options))
+  return jsonAnswer(200, await store.alterFor(sender, request.keyspace, wanted, options))
 }
 
 /**

@@ -210,6 +210,11 @@ function groups(page: Page, all: readonly GroupHealth[]): void {
     all.map(({ group, isHere }) => [{ group }, isHere ? 1 : 0]),
   )
   page.gauge(
+    'quorate_leader_known',
+    'Whether this process knows of a leader whose lease has not ended.',
+    all.map(({ group, isLed }) => [{ group }, isLed === true ? 1 : 0]),
+  )
+  page.gauge(
     'quorate_lease_left_seconds',
     'How long this process leads if no further renewal succeeds.',
     all.filter(({ isHere }) => isHere).map(({ group, leaseLeftMs }) => [{ group }, leaseLeftMs / 1_000]),

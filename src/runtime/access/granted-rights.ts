@@ -6,9 +6,14 @@
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Call, EnumerateCall } from '../../core/requests/coordinator-calls.ts'
-import { Rights, type KeyspaceRights } from '../../core/model/options/rights.ts'
+import { MEMBERSHIP, Rights, type KeyspaceRights } from '../../core/model/options/rights.ts'
 import type { Granted } from '../codec/message-tables.ts'
-import { MEMBERSHIP } from './required-rights.ts'
+
+/** @internal Picks the check for a call, and returns the missing right. */
+export type Needs = (rights: KeyspaceRights) => string | undefined
+
+/** @internal The one for whom a store makes a call: its own program, or the sender of an HTTP request. */
+export type Caller = Pick<GrantedRights, 'check'>
 
 interface Grant {
   readonly text: string
@@ -56,9 +61,9 @@ export class GrantedRights {
     if (error !== undefined) throw error
   }
 
-  /** @internal Throws `QUORATE_FORBIDDEN` if this client may not read every key of the keyspace. */
-  checkReadsAll(keyspace: string, what: string): void {
-    const error = this.#unless((grant) => this.#rightsIn(grant, keyspace).toReadFrom(''), what)
+  /** @internal Throws `QUORATE_FORBIDDEN` if this client lacks a right in the keyspace. */
+  check(keyspace: string, what: string, needs: Needs): void {
+    const error = this.#unless((grant) => needs(this.#rightsIn(grant, keyspace)), what)
     if (error !== undefined) throw error
   }
 

@@ -5,10 +5,10 @@
  */
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { definitionFingerprint } from '../../core/model/options/keyspace-definition.ts'
-import type { KeyspaceRights, Rights } from '../../core/model/options/rights.ts'
+import { MEMBERSHIP, type KeyspaceRights, type Rights } from '../../core/model/options/rights.ts'
 import type { RequestMessage } from '../codec/message-codec.ts'
 import type { Link } from '../transport/transport.ts'
-import { MEMBERSHIP, missingFor, type Holder } from './required-rights.ts'
+import { missingFor, type Holder } from './required-rights.ts'
 
 /** The keyspaces that the replica has registered. */
 export interface Registry {

@@ -4,6 +4,7 @@
  * The table has an entry for every kind, or it does not compile. An entry returns the missing right, such as `write
  * carts/alice`, or `undefined` if the message may pass.
  */
+import { MEMBERSHIP } from '../../core/model/options/rights.ts'
 import type { RequestMessage } from '../codec/message-codec.ts'
 
 /** The checks that the entries use. Each returns the missing right. */
@@ -32,9 +33,7 @@ type Entries = {
   ) => string | undefined
 }
 
-/** The right that no client has: replicas send these to each other. */
-export const MEMBERSHIP = 'the secret of the cluster'
-
+/** Replicas send these to each other. */
 function membersOnly(): string {
   return MEMBERSHIP
 }

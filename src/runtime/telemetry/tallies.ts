@@ -1,5 +1,5 @@
 /** Counters of notices, and the latest notices themselves. */
-import { isLock, type Leader } from '../../core/model/leases/group.ts'
+import { groupName, isLock, type Leader } from '../../core/model/leases/group.ts'
 import type { BrokenLink, Notice } from '../../core/protocol/notice.ts'
 
 /** A notice with its number and time. */
@@ -70,6 +70,9 @@ export class Tallies {
         return
       case 'leader':
         return this.#led(notice.group, notice.leader)
+      case 'dropped':
+        this.leaders.delete(groupName('keyspace', notice.keyspace))
+        return
       case 'quorum':
         if (notice.state === 'lost') this.quorumLosses++
         else this.quorumRegained++

@@ -4,7 +4,7 @@ import { alterCommand } from '../../../src/cli/keys/alter.ts'
 import { keyspacesCommand } from '../../../src/cli/keys/keyspaces.ts'
 import { membersCommand } from '../../../src/cli/operate/members.ts'
 import { statusCommand } from '../../../src/cli/operate/status.ts'
-import { visibleHealth } from '../../../src/http/routes/visible-health.ts'
+import { Pseudonyms, visibleHealth } from '../../../src/http/routes/visible-health.ts'
 import { openNode, startLocalCluster, type LocalCluster, type ClusterMember } from '../../../src/index.ts'
 import { until } from '../../support/patience.ts'
 import { freePorts } from '../../support/ports.ts'
@@ -76,7 +76,9 @@ test('status and health warn of a keyspace with too few copies, until the comman
   const warning = 'keyspace notes has n = 1 in a cluster of 3 members: raise it with quorate alter notes --n 3'
   expect((await runCommand(statusCommand, cluster, [])).stdout).toContain(`warning: ${warning}\n`)
   expect(a.health()).toMatchObject({ ready: true, warnings: [warning] })
-  expect(JSON.stringify(visibleHealth(a.health(), 'nothing').warnings)).toMatch(/^(?!.*notes).*n below three/)
+  expect(JSON.stringify(visibleHealth(a.health(), 'nothing', new Pseudonyms(undefined)).warnings)).toMatch(
+    /^(?!.*notes).*n below three/,
+  )
   expect(await runCommand(alterCommand, cluster, ['notes', '--n', '0'])).toMatchObject({ code: 2 })
   const { stdout } = await runCommand(alterCommand, cluster, ['notes', '--n', '3'])
   expect(stdout).toBe('ok: changed notes: n 3, reads 2, writes 2\n')

@@ -1,23 +1,10 @@
 /** The alert rules on made-up metrics: what fires when something is wrong, and that ordinary days are quiet. */
-import { spawnSync } from 'node:child_process'
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { expect, onTestFinished, test } from 'vitest'
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { alertsAsTold, RULES, type Series, type Story } from '../../support/alerts.ts'
 import { needs } from '../../support/machine.ts'
 
-const RULES = fileURLToPath(new URL('../../../docs/alerts.rules.yml', import.meta.url))
 const ALERTS = [...readFileSync(RULES, 'utf8').matchAll(/- alert: (\w+)/g)].map(([, name]) => name as string)
-
-/** Values at every quarter of a minute, in promtool's notation: `1x3` is 1 four times, `stale` is a scrape that failed. */
-type Series = Readonly<Record<string, string>>
-
-interface Story {
-  readonly series: Series
-  /** Minutes at which these alerts fire, and no others. */
-  readonly fires: readonly (readonly [minute: number, ...alerts: readonly string[]])[]
-}
 
 const UP = (...instances: readonly string[]): Series =>
   Object.fromEntries(instances.map((instance) => [`up{job="quorate",instance="${instance}"}`, '1x400']))
@@ -269,6 +256,14 @@ const STORIES: Readonly<Record<string, Story>> = {
     series: { ...CALM, 'quorate_fenced_total{instance="a"}': '_x20 2x400' },
     fires: [[4], [7, 'QuorateFenced'], [15]],
   },
+  'counters that have long been above 0 miss a scrape, and later ten minutes of them: nothing': {
+    series: {
+      ...CALM,
+      'quorate_fenced_total{instance="a"}': '2x100 stale 2x100 stale _x40 2x200',
+      'quorate_lost_updates_total{instance="a",keyspace="carts"}': '1x100 stale 1x100 stale _x40 1x200',
+    },
+    fires: Array.from({ length: 240 }, (_, quarter) => [20 + quarter / 4] as const),
+  },
   'a map loses updates twice: each time fires for a quarter of an hour': {
     series: { ...CALM, 'quorate_lost_updates_total{instance="a",keyspace="carts"}': '_x20 1x100 3x200' },
     fires: [[4], [7, 'QuorateLostUpdates'], [25], [32, 'QuorateLostUpdates'], [50]],
@@ -276,22 +271,6 @@ const STORIES: Readonly<Record<string, Story>> = {
 }
 
 test.for(Object.entries(STORIES))('alerts: %s', needs('promtool'), ([, { series, fires }]) => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-alerts-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  copyFileSync(RULES, join(folder, 'alerts.rules.yml'))
-  const story = {
-    interval: '15s',
-    input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
-    promql_expr_test: fires.map(([minute, ...alerts]) => ({
-      expr: 'count by (alertname) (ALERTS{alertstate="firing"}) > bool 0',
-      eval_time: `${minute * 60}s`,
-      exp_samples: alerts.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
-    })),
-  }
-  // JSON is YAML as well.
-  const text = JSON.stringify({ rule_files: ['alerts.rules.yml'], evaluation_interval: '15s', tests: [story] })
-  writeFileSync(join(folder, 'story.yml'), text)
-  const { stdout, stderr } = spawnSync('promtool', ['test', 'rules', 'story.yml'], { cwd: folder, encoding: 'utf8' })
-  expect(stdout + stderr).toContain('SUCCESS')
+  expect(alertsAsTold({ series, fires })).toContain('SUCCESS')
   for (const [, ...alerts] of fires) for (const name of alerts) expect(ALERTS).toContain(name)
 })

@@ -1,7 +1,7 @@
 /** Every route and stream against no secret, a wrong one, too few rights, and rights that are taken away meanwhile. */
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { startHttp, type HttpSide } from '../../../src/http/http-server.ts'
-import { connect, openNode, type Node } from '../../../src/index.ts'
+import { connect, openNode, type Node, type QuorateError } from '../../../src/index.ts'
 import { ask } from '../../support/http.ts'
 import { inOneWorld } from '../../support/virtual-world.ts'
 
@@ -115,4 +115,31 @@ test.for(
   ].map((clients) => ({ clients })),
 )('clients of a wrong shape (%#): are refused, and no secret is shown', ({ clients }) => {
   expect(() => node.setClients(clients as never)).toThrow(/^(?!.*a.secret.of)/)
+})
+
+test.for([
+  ['the quorums', { r: 1 }, undefined],
+  ['n', { n: 1 }, 'QUORATE_FORBIDDEN'],
+  ['n and the quorums', { n: 1, r: 1 }, 'QUORATE_FORBIDDEN'],
+] as const)('a client that may write changes %s: HTTP and the library decide alike', async ([what, wanted, code]) => {
+  await using client = await connect({ replicas: { a: node.url }, secret: all.secret })
+  const alterAt = async (path: string, name: string): Promise<unknown> => {
+    const request = { method: 'PATCH', headers: sending(ALL), body: JSON.stringify(wanted) }
+    return (await ask(`${http.url}/${path}/${name}`, request)).json?.['code']
+  }
+  const doors = [
+    (name: string) =>
+      client.alterKeyspace(name, wanted).then(
+        () => undefined,
+        (error: QuorateError) => error.code,
+      ),
+    (name: string) => alterAt('map', name),
+    (name: string) => alterAt('kv', name),
+  ]
+  for (const [at, alter] of doors.entries()) {
+    const name = `${what.replaceAll(' ', '-')}-${at}`
+    await node.map(name).set('k', 1)
+    expect(await alter(name)).toBe(code)
+    expect((await node.registeredKeyspaces()).find((other) => other.name === name)?.n).toBe(3)
+  }
 })

@@ -9,6 +9,9 @@ import { invalid } from '../../base/errors.ts'
 import { shown } from '../../base/shape.ts'
 import { isJournalKey } from '../records/journal-key.ts'
 
+/** The right that no client has. */
+export const MEMBERSHIP = 'the secret of the cluster'
+
 /** A text that others match exactly, or begin with. */
 interface Pattern {
   readonly text: string
@@ -35,7 +38,10 @@ function matchesAll({ text, isPrefix }: Pattern, prefix: string): boolean {
   return isPrefix && prefix.startsWith(text)
 }
 
-/** A client's rights in one keyspace. Each check returns the missing right, or `undefined` if the access is allowed. */
+/**
+ * A client's rights in one keyspace: the table by which the library, the replicas and the HTTP server decide. Each check returns the
+ * missing right, or `undefined` if the access is allowed.
+ */
 export class KeyspaceRights {
   readonly #keyspace: string
   readonly #reads: readonly Pattern[]
@@ -77,6 +83,11 @@ export class KeyspaceRights {
   /** Checks choosing the options of the keyspace, which affect all of its keys. */
   toRegister(): string | undefined {
     return this.writesAll ? undefined : this.#right('write', '*')
+  }
+
+  /** Checks a change of the options. Another `n` moves keys between the members, so it is a change of the cluster. */
+  toAlter({ changesCopies }: { readonly changesCopies: boolean }): string | undefined {
+    return this.toRegister() ?? (changesCopies ? MEMBERSHIP : undefined)
   }
 
   /** Journal keys never match: a leader's journal contains changes of any key. */
