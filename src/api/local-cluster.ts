@@ -9,7 +9,7 @@ import { checkFields, CORE_FIELDS, type CoreOptions } from '../core/model/option
 import { checkDataDir } from '../runtime/storage/disk/level-directory.ts'
 import { until } from '../runtime/system/until.ts'
 import { LinkFaults } from '../runtime/transport/faults.ts'
-import { reserveRandomPort, type ReservedPort } from '../runtime/transport/reserved-port.ts'
+import { isTaken, reserveRandomPort, type ReservedPort } from '../runtime/transport/reserved-port.ts'
 import { checked } from './calls/call-options.ts'
 import { Client, connect } from './node/client.ts'
 import type { NodeOptions } from './node/node-options.ts'
@@ -274,8 +274,8 @@ async function openSomewhere(
       return { node: await prepareNode({ ...options, listen: { port: reserved.port } }, faults), reserved }
     } catch (error) {
       reserved.release()
-      const cause = error instanceof Error ? (error.cause as NodeJS.ErrnoException | undefined) : undefined
-      if (cause?.code !== 'EADDRINUSE') throw error
+      if (!(error instanceof QuorateError) || error.code !== 'QUORATE_INVALID_OPTION' || !isTaken(error.cause))
+        throw error
     }
   }
   throw invalid(`replica ${options.id} has found no free port in ${PORT_TRIES} tries: close other local clusters`)

@@ -38,9 +38,11 @@ export async function writeModules(dist: string): Promise<void> {
 }
 
 export async function writePackage(dist: string): Promise<void> {
-  await Promise.all([
+  // After a failure the others still end, so that none writes into a folder that is being removed.
+  const parts = await Promise.allSettled([
     writeDeclarations({ source, dist, entries }),
     writeModules(dist),
     bundle({ source, dist, format: 'cjs', entries: [...entries, PAGE_READER] }),
   ])
+  for (const part of parts) if (part.status === 'rejected') throw part.reason
 }

@@ -4,7 +4,8 @@
  * Run by `npm run test:pack`, after the build. It installs without install scripts, as npm does by default from version
  * 12 on, and compiles its programs against the installed types before it runs them: the ones below, and every `ts`
  * block of the README that opens a store. `package/released-uses.ts` is only compiled. The clone is installed as it was last committed; npm builds it, which
- * takes longest and so runs beside the rest. Bun and Deno are tried if they are on the PATH.
+ * takes longest and so runs beside the rest. Bun, Deno and Yarn 4 are tried if they are on the PATH, and
+ * `--all-runtimes` demands that they are.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -37,6 +38,20 @@ const entry = await carts.get('alice')
 await cluster.close()
 if (JSON.stringify(entry.value) !== '["milk","tea"]') throw new Error('read back ' + JSON.stringify(entry.value))
 console.log('embed: wrote with w = 2, read with r = 2')
+`
+
+/** Stores on disk, and finds the value again. */
+const SERVICE = `
+import { open } from 'quorate'
+
+const first = await open()
+const written = await first.map<number>('runs').update('count', (count = 0) => count + 1)
+await first.close()
+const second = await open()
+const read = await second.map('runs').get('count')
+await second.close()
+if (read !== written) throw new Error('read back ' + read)
+console.log('service: found its value after a restart')
 `
 
 const SUBPATHS = `
@@ -218,18 +233,56 @@ function useTestRunners(project: string): void {
   ])
 }
 
-function useRuntimes(folder: string): void {
-  cpSync(path.join(ROOT, 'test/real/package/runtime.mjs'), path.join(folder, 'runtime.mjs'))
+function firstProgram(): string {
   const [, first] = /^```ts\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'README.md'), 'utf8')) ?? []
   if (first === undefined) throw new Error('the README has no program')
-  writeFileSync(path.join(folder, 'first.ts'), first)
+  return first
+}
+
+function isInstalled(command: string, version = /./): boolean {
+  const { error, stdout } = spawnSync(command, ['--version'], { env: OFFLINE, encoding: 'utf8' })
+  if (error === undefined && version.test(stdout)) return true
+  if (process.argv.includes('--all-runtimes')) throw new Error(`${command} is not installed`)
+  console.log(`\n${command} is not installed: skipped.`)
+  return false
+}
+
+/** Plug'n'Play puts a layer of its own in place of `node:fs`. Yarn does not read npm's settings, so it is given the registry. */
+function useYarn(folder: string, tarball: string): void {
+  if (!isInstalled('yarn', /^4\./)) return
+  const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
+  const settings = {
+    npmRegistryServer: registry,
+    unsafeHttpWhitelist: [new URL(registry).hostname],
+    npmMinimalAgeGate: 0,
+    enableScripts: false,
+    enableTelemetry: false,
+    enableImmutableInstalls: false,
+    enableGlobalCache: false,
+    globalFolder: path.join(folder, '.yarn', 'global'),
+  }
+  // JSON is YAML as well.
+  writeFileSync(path.join(folder, '.yarnrc.yml'), JSON.stringify(settings))
+  writeFileSync(path.join(folder, 'yarn.lock'), '')
+  run(folder, 'yarn', ['add', `quorate@${tarball}`])
+  for (const [name, program] of Object.entries({
+    'first.js': firstProgram(),
+    'embed.js': EMBED,
+    'service.js': SERVICE,
+  })) {
+    writeFileSync(path.join(folder, name), transformSync(program, { loader: 'ts' }).code)
+    run(folder, 'yarn', ['node', name])
+  }
+}
+
+function useRuntimes(folder: string): void {
+  cpSync(path.join(ROOT, 'test/real/package/runtime.mjs'), path.join(folder, 'runtime.mjs'))
+  writeFileSync(path.join(folder, 'first.ts'), firstProgram())
+  writeFileSync(path.join(folder, 'service.ts'), SERVICE)
   writeFileSync(path.join(folder, 'embed.ts'), EMBED)
   for (const [command, args] of Object.entries(RUNTIMES)) {
-    if (spawnSync(command, ['--version'], { env: OFFLINE }).error !== undefined) {
-      console.log(`\n${command} is not installed: skipped.`)
-      continue
-    }
-    for (const program of ['first.ts', 'embed.ts']) run(folder, command, [...args, program])
+    if (!isInstalled(command)) continue
+    for (const program of ['first.ts', 'embed.ts', 'service.ts']) run(folder, command, [...args, program])
     run(folder, command, [...args, 'runtime.mjs', path.join(ROOT, 'test/support/certificates')])
   }
 }
@@ -269,11 +322,13 @@ try {
   // Awaited below; until then a failure is no unhandled one.
   clone.catch(() => {})
   const project = emptyProject(path.join(folder, 'tarball'))
-  useTarball(project, pack(folder))
+  const tarball = pack(folder)
+  useTarball(project, tarball)
   await checkInstalled(path.join(project, 'node_modules/quorate'))
   useJest(path.join(project, 'jest'))
   useTestRunners(project)
   useRuntimes(project)
+  useYarn(emptyProject(path.join(folder, 'yarn')), tarball)
   await useBundled(project, emptyProject(path.join(folder, 'elsewhere')))
   await clone
   console.log('\nThe package installs and runs in an empty folder.')

@@ -4,7 +4,7 @@
  */
 import path from 'node:path'
 import { bound, CallContext, inBackground } from '../../runtime/async-context.ts'
-import { checkTimers } from '../../runtime/system/fake-timers.ts'
+import { warnOfFakeTimers } from '../../runtime/system/fake-timers.ts'
 
 /** The functions that an opening calls. */
 const CALLED = ['discover', 'onWaiting']
@@ -26,8 +26,7 @@ export function opening<Options, Opened>(
       const dataDir = optionOf('dataDir')
       if (typeof dataDir === 'string' && dataDir !== '' && !path.isAbsolute(dataDir))
         replaced['dataDir'] = path.resolve(dataDir)
-      const timers = checkTimers()
-      if (timers !== undefined) await timers
+      warnOfFakeTimers()
       return await open(Object.keys(replaced).length === 0 ? options : { ...options, ...replaced })
     } finally {
       caller.end()

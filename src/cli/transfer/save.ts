@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { QuorateError } from '../../core/base/errors.ts'
 import { renameFile } from '../../runtime/system/busy-files.ts'
+import { syncHandle } from '../../runtime/system/sync-folder.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
 
 /** Compresses it if the name ends with `.gz`. A symbolic link is followed; a pipe or device is written directly. */
@@ -42,7 +43,7 @@ async function replace(
         await handle.chown(before.uid, before.gid).catch(() => {})
         await handle.chmod(before.mode)
       }
-      await handle.sync()
+      await syncHandle(handle)
     } finally {
       await handle.close()
     }

@@ -17,7 +17,13 @@ export interface ReservedPort {
   release(): void
 }
 
-/** Reserves a random port. Returns `undefined` if it is reserved already. Other programs may still listen on it. */
+/** Whether listening has failed for this port alone. Windows excludes ranges of ports, for Hyper-V among others, and denies access to them. */
+export function isTaken(error: unknown): boolean {
+  const { code } = Object(error) as NodeJS.ErrnoException
+  return code === 'EADDRINUSE' || code === 'EACCES'
+}
+
+/** Reserves a random port. Returns `undefined` if it is taken. Other programs may still listen on it. */
 export async function reserveRandomPort(): Promise<ReservedPort | undefined> {
   const port = 2 * randomInt(PORTS.from / 2, PORTS.to / 2)
   const guard = createServer((socket) => socket.destroy())
@@ -26,7 +32,7 @@ export async function reserveRandomPort(): Promise<ReservedPort | undefined> {
     await once(guard.listen({ host: '127.0.0.1', port: port + 1, exclusive: true }), 'listening')
   } catch (error) {
     // If listening fails for another reason, the replica's own listener reports it.
-    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return undefined
+    if (isTaken(error)) return undefined
   }
   guard.unref()
   return { port, release: () => void guard.close() }

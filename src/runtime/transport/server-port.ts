@@ -43,10 +43,12 @@ export async function bindPort(server: Server, address: Address & { readonly bac
 function tryListening(server: Server, address: Address): Promise<NodeJS.ErrnoException | undefined> {
   return new Promise((resolve) => {
     const settle = (failure?: Error): void => {
-      server.off('error', settle).off('listening', settle)
+      server.off('error', settle).off('listening', listening)
       resolve(failure)
     }
-    server.on('error', settle).on('listening', settle)
+    // Bun passes arguments to this listener.
+    const listening = (): void => settle()
+    server.on('error', settle).on('listening', listening)
     // Workers of node:cluster would share the port, and each connection would reach another store.
     server.listen({ ...address, exclusive: true })
   })

@@ -1,6 +1,7 @@
 /** Two local clusters draw the same port, as tests that run in parallel sometimes do. */
 import { randomInt } from 'node:crypto'
-import { expect, test, vi } from 'vitest'
+import { Server } from 'node:net'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { startLocalCluster } from '../../../src/index.ts'
 import { isFree } from '../../support/ports.ts'
 
@@ -27,4 +28,21 @@ test('a closed cluster: has given up its ports', async () => {
   expect(await areFree()).toEqual([false, false])
   await cluster.close()
   expect(await areFree()).toEqual([true, true])
+})
+
+test.for([
+  ['the port of a replica', 0],
+  ['the port that reserves it', 1],
+] as const)('Windows excludes %s: another one is drawn', async ([, offset]) => {
+  const excluded = 12_000 + offset
+  const listen = Reflect.get(Server.prototype, 'listen') as (this: Server, address: unknown) => Server
+  const spy = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server, address: unknown) {
+    if ((address as { readonly port?: number }).port !== excluded) return listen.call(this, address)
+    process.nextTick(() => this.emit('error', Object.assign(new Error('permission denied'), { code: 'EACCES' })))
+    return this
+  })
+  onTestFinished(() => spy.mockRestore())
+  draws.mockReturnValueOnce(12_000 / 2)
+  await using cluster = await startLocalCluster({ replicas: 1 })
+  expect(portOf(cluster.urls['a'])).not.toBe(12_000)
 })

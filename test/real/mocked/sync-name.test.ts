@@ -1,5 +1,5 @@
 /** A folder that cannot be flushed is no error, and a flush that fails is one. */
-import { fsyncSync } from 'node:fs'
+import { fsync, fsyncSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -17,7 +17,7 @@ test.for([
   ['EINVAL', undefined],
 ] as const)('a flush of a folder that ends with %s: throws %s', async ([code, thrown]) => {
   const folder = await open(tmpdir(), 'r')
-  vi.spyOn(folder, 'sync').mockRejectedValue(Object.assign(new Error(code), { code }))
+  vi.mocked(fsync).mockImplementationOnce((_, done) => done(Object.assign(new Error(code), { code })))
   vi.mocked(open).mockResolvedValueOnce(folder)
   const found = await keepName(path.join(tmpdir(), 'file')).catch((error: NodeJS.ErrnoException) => error.code)
   expect([found, folder.fd]).toEqual([thrown, -1])
