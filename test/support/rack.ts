@@ -125,6 +125,19 @@ export class Rack {
     this.#world.network.reset(({ from, to }) => from === one && to === other)
   }
 
+  /** Holds back the next bytes that one machine sends to another, as a proxy can. The result delivers them, and says how many pieces there were. */
+  holdBack(from: string, to: string): () => number {
+    const { network } = this.#world
+    const send = network.send.bind(network)
+    const held: (() => void)[] = []
+    network.send = (pipe, bytes, deliver) => {
+      if (pipe.direction.from === from && pipe.direction.to === to) held.push(deliver)
+      else send(pipe, bytes, deliver)
+    }
+    setTimeout(() => void (network.send = send), 4)
+    return () => held.map((deliver) => deliver()).length
+  }
+
   /** Refuses the connections that a machine opens, as before its sidecar has started, until the result is called. */
   refuseOutgoing(name: string): () => void {
     this.#world.ports.refused.add(name)

@@ -51,7 +51,15 @@ function throwOwn(error: unknown): never {
 /** To be called after an `await`, or in a reaction of a promise. */
 export function errorOfCall(thrown: unknown, name: CallName): unknown {
   if (!(thrown instanceof QuorateError) || isOwnError(thrown)) return thrown
+  SHARED_ERRORS.get(thrown)?.()
   return renamed(thrown, name)
+}
+
+const SHARED_ERRORS = new WeakMap<QuorateError, () => void>()
+
+/** All calls that wait for a keyspace to open get the same error. The listener runs for each of them but the first. */
+export function onFurtherCall(error: QuorateError, listener: () => void): void {
+  SHARED_ERRORS.set(error, () => void SHARED_ERRORS.set(error, listener))
 }
 
 function renamed(thrown: QuorateError, { method, keyspace, key }: CallName): QuorateError {
@@ -100,7 +108,7 @@ export function withCallersStack(error: unknown): never {
 
 /** The error of one key of a `getMany`. */
 export function errorOfKey(error: QuorateError, handle: { readonly name: string }, key: string): QuorateError {
-  return errorOfCall(error, new CallName('getMany', handle, key)) as QuorateError
+  return isOwnError(error) ? error : renamed(error, new CallName('getMany', handle, key))
 }
 
 function isInDoubt(error: unknown): error is QuorateError {

@@ -386,8 +386,8 @@ export interface ApHandleOptions<L extends HandleLevel = Level> extends Pick<Get
   readonly level?: L | undefined
   /**
    * Whether a `set` or `delete` reads the key before it writes, in a map with w < r. If the option is omitted, a strict
-   * write reads first, except for a `set` at a majority, and continues with `strict: false` if no read quorum answers. With
-   * `true`, the write always reads first, and fails without a read quorum. With `false`, the write waits only for its write
+   * write reads first, except for a `set` at a majority without `resolve`, and continues with `strict: false` if no read quorum
+   * answers. With `true`, the write always reads first, and fails without a read quorum. With `false`, the write waits only for its write
    * quorum, so an earlier write can win if it came from a process whose clock is ahead.
    */
   readonly readFirst?: boolean | undefined

@@ -2,7 +2,7 @@
 import { keyspacesOf, survivalLost, survivalOf, type Cluster, type Survival } from '../../core/advice/survival.ts'
 import { QuorateError, restated } from '../../core/base/errors.ts'
 import { isCount } from '../../core/model/options/copies.ts'
-import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
+import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { alterCommandText, handleOptionsText } from '../../core/model/options/ways-to-tune.ts'
 import type { Level, Levels } from '../../core/model/quorum/level.ts'
 
@@ -34,6 +34,16 @@ export function lowerSurvival({ before, wanted, survived, survives }: Change): s
   const quorums = mode === 'cp' ? { phase1: read, phase2: write } : { read, write }
   const back = alterCommandText(name, { n: n === wanted.n ? undefined : n, ...quorums, sloppy })
   return `keyspace ${name} survives less than before: ${lost.join(', and ')}. A change of the quorums needs all replicas, so to go back, run this before one fails: ${back}`
+}
+
+/** The warning for a change that follows another one, since a keyspace remembers only the options from before its last change. */
+export function outdatedOptions(before: KeyspaceDefinition, after: KeyspaceDefinition): string | undefined {
+  const former = before.revised?.former
+  if (former === undefined || former === after.revised?.former || former === optionsFingerprint(after)) return undefined
+  return (
+    `keyspace ${after.name} was altered before. A program whose handle still names the options from before that change works until ` +
+    'it restarts, and then does not become ready. Leave those options out of the handle, or name the present ones'
+  )
 }
 
 /**

@@ -13,6 +13,7 @@ import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 import type { LostUpdates } from '../../runtime/telemetry/lost-updates.ts'
 import { contextToken, type KeyRef } from './context-token.ts'
 import { decodeValue } from '../values/value-codec.ts'
+import { withoutRevoked } from '../../core/model/records/revocation.ts'
 import { compareRanks, highestOf, rankOf, withoutSpentCopies, type Rank } from '../../core/model/records/rank.ts'
 
 /** The time and the writer of a stored version. */
@@ -221,7 +222,11 @@ export class Entry<V> {
   }
 
   #counted(): readonly Version[] {
-    return withoutSpentCopies(versionsOf(this.#record))
+    const record = this.#record
+    // A replica of 0.7.0 keeps a revoked copy.
+    return withoutSpentCopies(
+      record?.kind === 'dotted' ? withoutRevoked(record.siblings, record.context) : versionsOf(record),
+    )
   }
 
   #live(): readonly Version[] {

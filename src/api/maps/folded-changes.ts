@@ -3,7 +3,7 @@
  *
  * Two such changes do not commute, so each waits in `WriteOrder` for the one before it. A change that would wait directly behind one
  * with the same options joins it instead. Only the last change of such a *fold* is sent, since it replaces the others, and all end
- * with it.
+ * with it. If that change fails without an effect, it has replaced nothing, and the one before it is sent.
  */
 import { QuorateError, restated } from '../../core/base/errors.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
@@ -81,7 +81,7 @@ export class FoldedChanges {
     this.#open.set(key, folds.set(part, fold))
     void this.#config.order.wait(key, fold.kind, { signal: undefined, leftMs: allowance.leftMs }, async () => {
       if (this.#open.get(key)?.get(part) === fold) this.#close(key, part)
-      this.#send([...fold.members])
+      this.#send(fold.members)
     })
     return fold
   }
@@ -118,24 +118,41 @@ export class FoldedChanges {
     }).finally(removeAbortListener)
   }
 
-  /** The write has the time that is left to the change that has waited longest. A signal aborts only a write that is not shared. */
-  #send(members: readonly Member[]): void {
-    const [oldest, last] = [members[0], members.at(-1)]
-    if (oldest === undefined || last === undefined) return
-    const { keyspace, key, kind, session } = last
-    const replaced = members.slice(0, -1)
-    for (const member of members) member.sent = replaced.length === 0 ? 'alone' : 'shared'
-    for (const member of replaced) session?.follow(member.session, keyspace.name, key)
-    const signal = last.sent === 'alone' ? last.allowance.signal : undefined
-    const sending = (async () => last.send({ signal, timeoutMs: oldest.allowance.left.timeoutMs }))()
-    const sent = this.#config.order.track(key, kind, sending)
-    for (const member of replaced) {
-      sent.then(
-        (receipt) => member.resolve(this.#shared(receipt, member, last)),
-        (error: unknown) => member.reject(unsent(error)),
-      )
+  #send(members: Set<Member>): void {
+    const last = [...members].at(-1)
+    if (last === undefined) return
+    // Any change of a shared fold may be the one that is sent, so later changes of its part wait for it whatever their effect is.
+    const kind = members.size === 1 ? last.kind : { ...last.kind, effect: members }
+    void this.#config.order.track(last.key, kind, this.#sendLast(members))
+  }
+
+  async #sendLast(members: Set<Member>): Promise<void> {
+    for (const last of [...members].toReversed()) {
+      if (!members.has(last)) continue
+      try {
+        const receipt = await this.#write(last, members)
+        for (const member of members) member.resolve(member === last ? receipt : this.#shared(receipt, member, last))
+        return
+      } catch (error) {
+        members.delete(last)
+        last.reject(error)
+        if (error instanceof QuorateError && error.outcome === 'none') continue
+        for (const member of members) member.reject(unsent(error))
+        return
+      }
     }
-    sent.then(last.resolve, last.reject)
+  }
+
+  /** The write has the time that is left to the change that has waited longest. A signal aborts only a write that is not shared. */
+  #write(last: Member, members: ReadonlySet<Member>): Promise<Receipt> {
+    const [oldest = last] = members
+    const { keyspace, key, session } = last
+    if (last.sent === 'no') for (const member of members) member.sent = 'shared'
+    if (session !== undefined)
+      for (const member of members) if (member !== last) session.follow(member.session, keyspace.name, key)
+    if (members.size === 1) last.sent = 'alone'
+    const signal = last.sent === 'alone' ? last.allowance.signal : undefined
+    return last.send({ signal, timeoutMs: oldest.allowance.left.timeoutMs })
   }
 
   /** The session and the metrics count the write for each of its changes. */

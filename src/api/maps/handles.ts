@@ -171,6 +171,7 @@ export class KeyspaceHandles {
         )
       },
       registered: (name) => this.registered(name),
+      warnOnce: (name, warning) => this.warnOnce(name, warning),
     })
   }
 
@@ -569,7 +570,12 @@ export class KeyspaceHandles {
 
   /** Opens the keyspace if it is registered, or a write is registering it. Otherwise resolves to the receipt of its absence. */
   async #lookUp(request: Request, opening: Opening, absentAt: OpenCall['absentAt']): Promise<Receipt | undefined> {
-    const result = opening.opening === undefined ? await this.#register(request, undefined, absentAt) : undefined
+    const refused = (error: unknown): never => {
+      this.held.failed(request, error)
+      throw error
+    }
+    const result =
+      opening.opening === undefined ? await this.#register(request, undefined, absentAt).catch(refused) : undefined
     if (result?.absence === undefined) await this.#open(request, opening, result?.definition)
     return result?.absence
   }

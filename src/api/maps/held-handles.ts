@@ -3,7 +3,9 @@
  * traffic. Handles that requests from outside have asked for are not among them.
  *
  * A replica knows the definitions of all keyspaces. A process without one looks a name up when it gets the handle, and
- * again for as long as that does not fit.
+ * again for as long as that does not fit. A program that has received a mismatch once may have dealt with it, and so that handle
+ * stops no start unless it is called again. An open handle goes on when its keyspace is altered, and is reported if it could
+ * not be opened again.
  */
 import { QuorateError } from '../../core/base/errors.ts'
 import { RecentMap } from '../../core/base/recent-map.ts'
@@ -11,9 +13,11 @@ import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { NamedOptions } from '../../core/model/options/named-options.ts'
+import { stepOf } from '../../core/model/options/revision.ts'
 import { findMismatch } from '../../core/registry/mismatch.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import { queueMicrotask } from '../../runtime/system/timers.ts'
+import { onFurtherCall } from '../calls/call-errors.ts'
 import type { HandleLevels } from '../calls/handle-levels.ts'
 import type { Misfit } from '../status/store-monitor.ts'
 
@@ -26,12 +30,14 @@ interface Named {
 export interface HeldHandlesHost<Request> {
   readonly membership: Membership
   readonly coordinator: Pick<Coordinator, 'peers'>
+  readonly limits: { readonly inFlightMax: number }
   readonly notices: { warn(text: string): void }
   /** Equal for requests that assert the same. */
   assertedBy(request: Request): string
   isOpen(request: Request): boolean
   isOpening(request: Request): boolean
   open(request: Request, found?: KeyspaceDefinition): Promise<unknown>
+  warnOnce(name: string, warning: string): void
   mayClaim(request: Request, unclaimed: KeyspaceDefinition): Promise<boolean>
   registered(name: string): Promise<KeyspaceDefinition | undefined>
 }
@@ -41,20 +47,22 @@ interface Held<Request> {
   readonly namesOptions: boolean
   /**
    * `unchecked`: the cluster has yet to say whether it fits. `claims`: its first call will create the keyspace, or give its
-   * options to an unclaimed one (keyspaces/first-owner.ts). `refused`: a call has failed. `abandoned`: after that, the
-   * program has asked for the keyspace with other options.
+   * options to an unclaimed one (keyspaces/first-owner.ts). `told`: the program has received the mismatch. `refused`: it has
+   * received it again. `abandoned`: after either, it has asked for the keyspace with other options.
    */
-  state: 'unchecked' | 'checked' | 'claims' | 'refused' | 'abandoned'
+  state: 'unchecked' | 'checked' | 'claims' | 'told' | 'refused' | 'abandoned'
   /** Why it does not fit, by the last answer of the cluster. */
   mismatch: string | undefined
   /** True from before the process was first ready, until it has been ready with this handle checked. */
   isOfStart: boolean
-  isAsking: boolean
 }
 
 /** The application chooses names and options, so only so many are remembered. */
 const NAMES_MAX = 1_024
 const HANDLES_OF_NAME_MAX = 16
+/** Look-ups count as calls in flight. So at most so many run at a time, and at most this share of `inFlightMax`. */
+const LOOK_UPS_MAX = 16
+const LOOK_UPS_SHARE = 1 / 16
 const FAULTS_OF_OPTIONS: ReadonlySet<string> = new Set([
   'QUORATE_KEYSPACE_MISMATCH',
   'QUORATE_INVALID_OPTION',
@@ -64,6 +72,9 @@ const FAULTS_OF_OPTIONS: ReadonlySet<string> = new Set([
 export class HeldHandles<Request extends Named> {
   readonly #host: HeldHandlesHost<Request>
   readonly #byName = new RecentMap<string, Map<string, Held<Request>>>(NAMES_MAX)
+  /** The handles that wait for a look-up or have one under way, and those of them that wait. */
+  readonly #asking = new Set<Held<Request>>()
+  readonly #waiting = new Set<Held<Request>>()
   #isStarting = true
 
   constructor(host: HeldHandlesHost<Request>) {
@@ -74,7 +85,8 @@ export class HeldHandles<Request extends Named> {
     const handles = this.#byName.get(request.name) ?? new Map<string, Held<Request>>()
     const asserted = this.#host.assertedBy(request)
     if (handles.has(asserted) || handles.size >= HANDLES_OF_NAME_MAX) return
-    for (const other of handles.values()) if (other.state === 'refused') other.state = 'abandoned'
+    for (const other of handles.values())
+      if (other.state === 'told' || other.state === 'refused') other.state = 'abandoned'
     const mayMisfit = namesOptions || request.levels?.areSeparate === true
     const state = mayMisfit && this.#host.coordinator.peers.local < 0 ? 'unchecked' : 'checked'
     const held: Held<Request> = {
@@ -83,7 +95,6 @@ export class HeldHandles<Request extends Named> {
       state,
       mismatch: undefined,
       isOfStart: this.#isStarting,
-      isAsking: false,
     }
     this.#byName.set(request.name, handles.set(asserted, held))
     if (state === 'checked') return
@@ -120,7 +131,8 @@ export class HeldHandles<Request extends Named> {
   failed(request: Request, error: unknown): void {
     const held = this.#byName.get(request.name)?.get(this.#host.assertedBy(request))
     if (held === undefined || !(error instanceof QuorateError) || error.code !== 'QUORATE_KEYSPACE_MISMATCH') return
-    held.state = 'refused'
+    held.state = held.state === 'told' || held.state === 'refused' ? 'refused' : 'told'
+    onFurtherCall(error, () => void (held.state === 'told' && (held.state = 'refused')))
     this.#note(held, error.message)
   }
 
@@ -130,11 +142,31 @@ export class HeldHandles<Request extends Named> {
     return [...this.#byName.values()].flatMap((handles) => {
       const all = [...handles.values()]
       const unopened = all.filter(({ request }) => !this.#host.isOpen(request))
-      return unopened.flatMap((held) => {
-        const message = held.state === 'abandoned' ? undefined : this.#check(held, definitions.get(held.request.name))
-        return message === undefined ? [] : [{ message, stopsStart: held.isOfStart && unopened.length === all.length }]
+      return all.flatMap((held) => {
+        const definition = definitions.get(held.request.name)
+        const isOpen = !unopened.includes(held)
+        if (!isOpen && held.state === 'abandoned') return []
+        const message = isOpen ? this.#outdated(held, definition) : this.#check(held, definition)
+        const stopsStart = held.isOfStart && held.state !== 'told' && unopened.length === all.length
+        return message === undefined ? [] : [{ message, stopsStart }]
       })
     })
+  }
+
+  /** Logs a warning for each open handle that no longer fits this definition, and returns them. `undefined` if the program has no handle of it. */
+  altered(definition: KeyspaceDefinition): string[] | undefined {
+    const handles = this.#byName.get(definition.name)
+    const opened = handles && [...handles.values()].filter(({ request }) => this.#host.isOpen(request))
+    return opened?.flatMap((held) => this.#outdated(held, definition) ?? [])
+  }
+
+  #outdated(held: Held<Request>, definition: KeyspaceDefinition | undefined): string | undefined {
+    const isAltered = definition?.revised !== undefined && stepOf(definition.revised) === 0
+    const mismatch = isAltered ? this.#mismatchOf(held, definition) : undefined
+    if (mismatch === undefined) return undefined
+    const warning = `a handle of this program works only until the process restarts, and then keeps it from becoming ready: ${mismatch}`
+    this.#host.warnOnce(held.request.name, warning)
+    return warning
   }
 
   #check(held: Held<Request>, definition: KeyspaceDefinition | undefined): string | undefined {
@@ -155,19 +187,27 @@ export class HeldHandles<Request extends Named> {
   }
 
   #ask(held: Held<Request>): void {
-    if (held.isAsking) return
-    held.isAsking = true
-    const ask = async (): Promise<void> => {
+    if (this.#asking.has(held)) return
+    this.#asking.add(held)
+    this.#waiting.add(held)
+    const runningMax = Math.min(LOOK_UPS_MAX, LOOK_UPS_SHARE * this.#host.limits.inFlightMax)
+    if (this.#asking.size - this.#waiting.size < runningMax) void inBackground(() => this.#askInTurn())
+  }
+
+  async #askInTurn(): Promise<void> {
+    for (const held of this.#waiting) {
+      this.#waiting.delete(held)
+      const { request } = held
+      const isHeld = this.#byName.get(request.name)?.get(this.#host.assertedBy(request)) === held
       try {
-        await this.#lookUp(held)
+        if (isHeld) await this.#lookUp(held)
       } catch (error) {
         // Without an answer, the last one stands.
         if (!(error instanceof QuorateError)) throw error
       } finally {
-        held.isAsking = false
+        this.#asking.delete(held)
       }
     }
-    void inBackground(ask)
   }
 
   async #lookUp(held: Held<Request>): Promise<void> {

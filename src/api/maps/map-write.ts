@@ -86,6 +86,8 @@ export class MapWrite implements UpdatePlan, WritePlan, WriteKind {
    * replica.
    */
   refuser: string | undefined = undefined
+  /** The operation of its put whose coordinating replica has stopped, if further puts revoke it (records/revocation.ts). */
+  revokes: number | undefined = undefined
   readonly #handle: Handle
   #allowance: Allowance | undefined
 
@@ -151,12 +153,19 @@ export class MapWrite implements UpdatePlan, WritePlan, WriteKind {
   }
 
   /**
-   * Whether this value can be written again under another dot while its first copy is in doubt. That copy can turn up
+   * Whether this value can be written again without revoking its first copy, as a caller's own repetition is. That copy can turn up
    * at any time, even after later writes. It ranks below them, so a map without `resolve` hides it. But `resolve` would
    * merge a value into them.
    */
   isRepeatable(value: Uint8Array | null): boolean {
     return !this.hasResolve || value === null || this.keyspace?.definition.conflicts === 'lww'
+  }
+
+  /** Whether a replica of its key drops a revoked copy. The others then follow, as after any write that replaces it. */
+  mayRevoke(keyspace: Keyspace): boolean {
+    const { peers } = this.#handle.coordinator
+    const { replicas } = keyspace.listOf(this.key)
+    return keyspace.definition.conflicts === 'siblings' && replicas.some((one) => peers.supports(one, 'revocations'))
   }
 
   /** Starts a read of its key, which ends with `tag`. */
@@ -262,7 +271,8 @@ export abstract class MapPut<Out> extends Finisher<Out> implements PutCall {
     this.timeoutMs = timeoutMs
     this.level = level
     this.value = value
-    this.context = seen === undefined ? context : joinContexts(context, seen)
+    const known = seen === undefined ? context : joinContexts(context, seen)
+    this.context = write.revokes === undefined ? known : joinContexts(known, write.puts.revocations)
     this.replaces = replaces
     this.orderer = orderer
     this.ordererZone = ordererZone

@@ -6,6 +6,7 @@
  * link keeps their order. When the coordinator comes to prefer another one, further puts wait for those in flight. Only
  * a put that has waited for half of its time gives the replica up.
  */
+import { EMPTY_CONTEXT, type CausalContext } from '../../core/model/records/causal-context.ts'
 import type { Affinity } from '../../core/requests/coordinator-calls.ts'
 import { queueMicrotask } from '../../runtime/system/timers.ts'
 import type { Allowance } from '../calls/call-options.ts'
@@ -25,6 +26,8 @@ interface Waiting {
 
 export class OverlappingPuts implements Affinity {
   replica = -1
+  /** Revokes the attempts of all that are in doubt, since an earlier write may end with the repetition of a later one. */
+  revocations: CausalContext = EMPTY_CONTEXT
   #inFlight = 0
   /** It is set while further puts have to wait, and lets them start. */
   #release: (() => void) | undefined = undefined

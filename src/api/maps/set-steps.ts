@@ -8,18 +8,23 @@ import type { GetResult } from '../../core/ap/get.ts'
 import type { Overwrite, OverwriteStep } from '../../core/ap/overwrite.ts'
 import type { PutResult } from '../../core/ap/put-plan.ts'
 import { QuorateError, restated } from '../../core/base/errors.ts'
+import { contextOf } from '../../core/model/records/merge.ts'
+import { hasRoomToRevoke, isRevoked, withRevoked } from '../../core/model/records/revocation.ts'
 import type { Call } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
+import { parseOperationName, UNFLUSHED } from '../../core/requests/operation-name.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
 import { performance, sleep } from '../../runtime/system/timers.ts'
+import { unrepeatable } from '../calls/call-errors.ts'
 import { within } from '../calls/call-options.ts'
 import { until } from '../calls/call-queues.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import {
   MapPut,
   refuserIn,
+  TWINS,
   type Handle,
   type MapWrite,
   type PutStep,
@@ -56,8 +61,11 @@ export class SetSteps {
   plan(keyspace: Keyspace, write: MapWrite, value: Uint8Array | null): PlannedSet {
     const { coordinator, memory, readFirst } = this.handle
     const { key, level } = write
-    const removes = value === null
-    const overwrite = coordinator.overwrite({ keyspace, key, level, readFirst, removes }, memory.seen(keyspace, key))
+    const showsMissed = value === null || (write.hasResolve && keyspace.definition.conflicts === 'siblings')
+    const overwrite = coordinator.overwrite(
+      { keyspace, key, level, readFirst, showsMissed },
+      memory.seen(keyspace, key),
+    )
     return { keyspace, write, value, overwrite }
   }
 
@@ -85,35 +93,38 @@ export class SetSteps {
   }
 
   async #takeSteps(set: PlannedSet, next: OverwriteStep | Error, { hasWritten }: Progress): Promise<SetOutcome> {
-    const { keyspace, write, value, overwrite } = set
+    const { keyspace, write, overwrite } = set
     let step = next
     let mayBeWritten = hasWritten
     let siblingRetries = 0
     let read: GetResult | undefined
+    /** The error of the put whose coordinating replica has stopped, until a repetition has succeeded. */
+    let stop: QuorateError | undefined
     while (step instanceof Error || step.kind !== 'done') {
       try {
         if (step instanceof Error) throw step
-        // A further put would undo a later write that has overtaken this one. So it ends with that write, unless that
-        // one fails.
-        for (const later of write.overtakers()) {
-          const endsAtMs = performance.now() + write.allowance.leftMs
-          const shared = await until(endsAtMs, later.catch(ignore))
-          if (shared !== undefined && shared.result.receipt.superseded === undefined)
-            return { result: shared.result, isStrict: shared.isStrict, isShared: true }
+        const shared = write.next === undefined ? undefined : await overtakerOf(write)
+        if (shared !== undefined) {
+          if (stop !== undefined && !isRevoked(shared.result.context, write.revokes ?? 0)) withoutRevocation(set, stop)
+          return { result: shared.result, isStrict: shared.isStrict, isShared: true }
         }
         if (step.kind === 'get') {
           const reading = { ...overwrite.reading, viaCoordinatingReplica: siblingRetries > 0 }
           read = await write.read({ keyspace, tag: new StepGet() }, reading, write.left)
+          if (stop !== undefined && !hasRoomToRevoke(contextOf(read.record))) withoutRevocation(set, stop)
           step = overwrite.got(read, write)
           continue
         }
         write.hasSent = true
-        step = overwrite.put(await this.#put(set, step, { isSecondCopy: mayBeWritten }))
+        const result = await this.#put(set, step, { isSecondCopy: mayBeWritten })
+        step = overwrite.put(result)
         mayBeWritten = true
+        stop = undefined
       } catch (error) {
-        const hasStopped = hasCoordinatingReplicaStopped(error) && !mayBeWritten && write.isRepeatable(value)
-        if (!hasStopped && (!hasTooManySiblings(error) || ++siblingRetries > SIBLING_RETRIES_MAX))
-          throw mayBeWritten ? besideOthers(error) : error
+        const hasStopped = hasCoordinatingReplicaStopped(error) && !mayBeWritten && mayRepeat(set)
+        if (hasStopped) stop = error
+        else if (!hasTooManySiblings(error) || ++siblingRetries > SIBLING_RETRIES_MAX)
+          throw mayBeWritten ? afterFirstCopy(set, error) : error
         mayBeWritten ||= error.outcome !== 'none'
         write.refuser = refuserIn(error, 'too-many-siblings')
         await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** siblingRetries))
@@ -161,7 +172,8 @@ export class FirstPut extends MapPut<Receipt> implements PlannedSet {
 
   override recover(error: Error): Promise<Receipt> | undefined {
     this.write.puts.ended()
-    const isRepeated = hasCoordinatingReplicaStopped(error) && this.write.isRepeatable(this.value)
+    noteDoubt(this, error)
+    const isRepeated = hasCoordinatingReplicaStopped(error) && mayRepeat(this)
     if (isRepeated || hasTooManySiblings(error)) return this.#continue(error)
     this.#steps.order.ended(this.write)
     return undefined
@@ -194,6 +206,11 @@ class StepPut extends MapPut<PutResult> {
     this.remember(result)
     return result
   }
+
+  override failure(error: Error): Error {
+    if (!this.isSecondCopy) noteDoubt(this, error)
+    return super.failure(error)
+  }
 }
 
 /** Whether a call is a further step of a set that has started. */
@@ -213,6 +230,39 @@ function hasTooManySiblings(error: unknown): error is QuorateError {
 function hasCoordinatingReplicaStopped(error: unknown): error is QuorateError {
   if (!(error instanceof QuorateError) || error.code !== 'QUORATE_UNAVAILABLE') return false
   return error.outcome === 'unknown' && error.received === 0
+}
+
+/** A further put would undo a later write that has overtaken this one. So it ends with that write, unless that one fails. */
+async function overtakerOf(write: MapWrite): Promise<SetOutcome | undefined> {
+  for (const later of write.overtakers()) {
+    const shared = await until(performance.now() + write.allowance.leftMs, later.catch(ignore))
+    if (shared !== undefined && shared.result.receipt.superseded === undefined) return shared
+  }
+  return undefined
+}
+
+/** If the put is in doubt, further puts of the write revoke it. */
+function noteDoubt({ keyspace, write }: PutValue, error: Error): void {
+  if (!hasCoordinatingReplicaStopped(error) || error.operation === undefined || !write.mayRevoke(keyspace)) return
+  write.revokes = parseOperationName(error.operation).op % UNFLUSHED
+  write.puts.revocations = withRevoked(write.puts.revocations, write.revokes)
+}
+
+function mayRepeat({ write, value }: PutValue): boolean {
+  return write.revokes !== undefined || write.isRepeatable(value)
+}
+
+/** The put that is in doubt will not be revoked. A write that needs that ends with the put's error. */
+function withoutRevocation({ write, value }: PutValue, stop: QuorateError): void {
+  write.revokes = undefined
+  if (!write.isRepeatable(value)) throw unrepeatable(stop, TWINS)
+}
+
+/** The caller's own repetition would revoke nothing. */
+function afterFirstCopy({ write, value }: PutValue, error: unknown): unknown {
+  const beside = besideOthers(error)
+  const isSafe = write.revokes === undefined || write.isRepeatable(value) || (beside as QuorateError).retry === 'no'
+  return isSafe ? beside : unrepeatable(beside, TWINS)
 }
 
 /** The error if a later step of a set has failed: the value may be a sibling of those that it was to replace. */

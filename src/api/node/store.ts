@@ -26,7 +26,7 @@ import type { Caller } from '../../runtime/access/granted-rights.ts'
 import { traced } from '../../runtime/telemetry/telemetry.ts'
 import { checked, NOTHING, optionsOf, type ApHandleOptions, type CallOptions } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
-import { lowerSurvival, survivalIfFormed, withLevelsThatServe } from '../keyspaces/alter-remarks.ts'
+import { lowerSurvival, outdatedOptions, survivalIfFormed, withLevelsThatServe } from '../keyspaces/alter-remarks.ts'
 import type { Survival } from '../../core/advice/survival.ts'
 import type { HandleLevel } from '../../core/model/quorum/level.ts'
 import { alter } from '../keyspaces/alter.ts'
@@ -78,7 +78,10 @@ export interface AlteredKeyspace {
   readonly changed: boolean
   /** The options that are registered now. */
   readonly definition: KeyspaceDefinition
-  /** Says which failures the keyspace no longer survives, and how to go back. Omitted if it survives as many as before. */
+  /**
+   * Says which failures the keyspace no longer survives, and how to go back. After a second change it also says that programs with
+   * the first options no longer start. Each warning has a line. Omitted if there is none.
+   */
   readonly warning?: string
 }
 
@@ -104,6 +107,11 @@ export abstract class Store {
     this.#parts = parts
     this.#handles = new KeyspaceHandles(parts)
     this.#monitor = new StoreMonitor(parts, this.#handles)
+    parts.notices.observe((notice) => {
+      const definition =
+        notice.kind === 'altered' && this.definitions().findLast(({ name }) => name === notice.keyspace)
+      if (definition) this.#handles.held.altered(definition)
+    })
   }
 
   /**
@@ -334,8 +342,8 @@ export abstract class Store {
   /**
    * Changes the `n`, the quorums, `sloppy` or `requireFence` of a keyspace while it is in use. A keyspace with a leader cannot be
    * changed. Calls continue, and if the old and the new quorums are both strict and not sloppy, reads at those quorums return
-   * every write that was acknowledged at them. Applications that still pass the old options keep working until the next change,
-   * and use the new options.
+   * every write that was acknowledged at them. Applications that still pass the old options keep working, and use the new options.
+   * After the next change that lasts only until they restart.
    *
    * A change of `n` moves keys between replicas, and needs only majorities of the replicas to be reachable. Any other
    * change needs every replica. If a replica becomes unreachable half-way, reads and writes need both the old and the
@@ -390,12 +398,17 @@ export abstract class Store {
             throw withLevelsThatServe(error, wanted, (levels) => this.#monitor.levelsThatServe(present, levels))
           },
         )
-    const warning = lowerSurvival({ before, survived, wanted, survives: survivalIfFormed(definition, this.#parts) })
-    if (warning !== undefined) this.#parts.notices.warn(warning)
+    const ofHandles = this.#handles.held.altered(definition)
+    const remarks = [
+      ofHandles === undefined ? outdatedOptions(present, definition) : undefined,
+      lowerSurvival({ before, survived, wanted, survives: survivalIfFormed(definition, this.#parts) }),
+    ].filter((remark) => remark !== undefined)
+    for (const remark of remarks) this.#parts.notices.warn(remark)
+    const warning = [...(ofHandles ?? []), ...remarks].join('\n')
     return {
       changed: moves || definition.revised?.number !== present.revised?.number,
       definition: this.#inEffect(definition),
-      ...(warning !== undefined && { warning }),
+      ...(warning !== '' && { warning }),
     }
   }
 

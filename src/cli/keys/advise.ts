@@ -21,7 +21,7 @@ export const adviseCommand: Command = {
   notes: `Each row has the time of a read and of a write (the median and the 99th percentile), the share of reads that would
 return an old value, and how many replicas of a key can fail while reads and writes go on. With zones, a further column says
 whether they go on without a whole zone. "never" is proved, and any other share is a range for the watched period. A dash stands
-for a time with too few calls, or at which calls would have failed. A recommended setting survives all that the current one does.
+for a time with too few calls, or at which calls would have failed. A recommended setting that survives less than the current one says so.
 
 The command only watches: it writes no key and changes no setting. It sees the calls of the members, and not those of clients.
 A client with restricted rights has to be allowed to read every key of the map.
@@ -99,7 +99,7 @@ function todayOf({ today: { stale, behindMs }, reads }: Advice): string[] {
   return [`Stale reads today: ${staleText(stale)}${by ?? ''}.`]
 }
 
-function choicesOf({ keyspace, recommended, settings, reads, unknown, notes }: Advice): string[] {
+function choicesOf({ keyspace, recommended, givesUp, settings, reads, unknown, notes }: Advice): string[] {
   const current = settings.find(({ isCurrent }) => isCurrent)
   const safe = settings.filter(({ stale, survives }) => stale === 'never' && survives.reads > 0 && survives.writes > 0)
   const hasOwnLevels = notes.some(({ code }) => code === 'own-levels')
@@ -109,7 +109,8 @@ function choicesOf({ keyspace, recommended, settings, reads, unknown, notes }: A
     const alter = alterCommandText(keyspace, { read: recommended.read, write: recommended.write })
     const when = Object.keys(unknown).length === 0 ? '' : ' once all replicas are there'
     const choice = recommended.isCurrent ? present : `${nameOf(recommended)}. To change to it${when}: ${alter}`
-    lines.push(`Fastest that is always fresh and survives as many failures: ${choice}`)
+    lines.push(`Fastest that is always fresh and survives ${givesUp ? 'a failure' : 'as many failures'}: ${choice}`)
+    if (givesUp !== undefined) lines.push(`The price: ${givesUp.join('; ')}.`)
   } else if (safe.length === 0) lines.push('No setting of this map is always fresh and also survives a failure.')
   else if (current !== undefined && !safe.includes(current) && reads > 0) {
     const others = safe.map(nameOf).join('; ')

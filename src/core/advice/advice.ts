@@ -7,7 +7,7 @@ import type { SampledRead } from '../protocol/sample-message.ts'
 import type { LevelQuorum } from '../requests/keyspace.ts'
 import { candidatesFor, type Candidate, type Subject } from './candidates.ts'
 import { estimate, type Estimate } from './estimate.ts'
-import { isAsSturdy, survivedByAllCalls, zonesOfHolders, type Survival } from './survival.ts'
+import { givenUp, isAsSturdy, keepsZones, survivedByAllCalls, zonesOfHolders, type Survival } from './survival.ts'
 import { Traffic, type ProcessSample } from './traffic.ts'
 
 /**
@@ -88,11 +88,13 @@ export interface Advice {
     readonly behindMs: { readonly p50: number; readonly max: number } | undefined
   }
   /**
-   * The fastest of `settings` that is never stale, survives a failure, and gives up nothing: it survives every loss of replicas or of a zone
-   * that the current one survives, and calls that stay in their zone today still do. The current one is preferred unless another is
-   * clearly faster. `undefined` if there is none, if calls would have failed with it, or if the calls were too few to tell.
+   * The fastest of `settings` that is never stale, and survives a failure and the loss of each zone that the current one survives. A
+   * setting that gives up nothing comes first, and the current one is preferred unless another is clearly faster. `undefined` if there
+   * is none, if calls would have failed with it, or if the calls were too few to tell.
    */
   readonly recommended: AdvisedSetting | undefined
+  /** What `recommended` gives up, each as a phrase: failures that the map survives today, and calls that stay in their zone. Omitted if nothing. */
+  readonly givesUp?: readonly string[]
   /** The members whose calls are missing for some or all of the period, each with the reason. */
   readonly unknown: Readonly<Record<string, string>>
   readonly notes: readonly AdviceNote[]
@@ -160,7 +162,8 @@ export function* adviceFor(watched: Watched): Generator<undefined, Advice> {
     failed: all.reduce((sum, { sample }) => sum + sample.failedCount, 0),
   }
   const hasLeftOut = periods.length < watched.periods.length
-  const { judgedReads } = current.found
+  const best = n < wanted || counts.reads + counts.writes < CALLS_MIN ? undefined : recommendedOf(rows)
+  const givesUp = best === undefined ? [] : givenUp(current.survival, best.survival)
   return {
     keyspace: definition.name,
     mode: 'ap',
@@ -171,11 +174,12 @@ export function* adviceFor(watched: Watched): Generator<undefined, Advice> {
     zones: zonesOfHolders(membership),
     settings: rows.map(({ setting }) => setting),
     today,
-    recommended: n < wanted || counts.reads + counts.writes < CALLS_MIN ? undefined : recommendedOf(rows),
+    recommended: best?.setting,
+    ...(givesUp.length > 0 && { givesUp }),
     unknown,
     notes: notesFor(watched, {
       ...counts,
-      judgedReads,
+      judgedReads: current.found.judgedReads,
       hasLeftOut,
       hasOwnLevels,
       hasBoundedReads,
@@ -252,21 +256,29 @@ function hasOnlyStrictLevels({ zone, sample }: ProcessSample, present: Candidate
   })
 }
 
-function recommendedOf(rows: readonly Row[]): AdvisedSetting | undefined {
+/** A setting that gives up nothing comes first. But today's may be stale, or survive no failure, and then every remedy has a price. */
+function recommendedOf(rows: readonly Row[]): Row | undefined {
   const [present] = rows as [Row]
   // A map whose writes fail has no use for reads that would survive still more, and the other way round.
   const today = present.found.failedShare > FAILED_SHARE_MAX ? survivedByAllCalls(present.survival) : present.survival
-  const safe = rows.filter(({ found, survival, setting: { stale, survives } }) => {
+  const safe = rows.filter(({ found, setting: { stale, survives } }) => {
     const hasFigures = found.readMs.p50 !== undefined || found.writeMs.p50 !== undefined
-    const isSafe = stale === 'never' && survives.reads > 0 && survives.writes > 0 && isAsSturdy(today, survival)
+    const isSafe = stale === 'never' && survives.reads > 0 && survives.writes > 0
     return isSafe && hasFigures && found.failedShare <= FAILED_SHARE_MAX
   })
+  return (
+    fastestOf(safe.filter(({ survival }) => isAsSturdy(today, survival))) ??
+    fastestOf(safe.filter(({ survival }) => keepsZones(present.survival, survival)))
+  )
+}
+
+function fastestOf(safe: readonly Row[]): Row | undefined {
   const [fastest] = safe.toSorted((a, b) => a.found.meanMs - b.found.meanMs)
   if (fastest === undefined) return undefined
   const { meanMs } = fastest.found
   const current = safe.find(({ setting }) => setting.isCurrent)
   const gainMs = (current?.found.meanMs ?? Infinity) - meanMs
-  return (gainMs > Math.max(GAIN_MS_MIN, GAIN_SHARE_MIN * meanMs) ? fastest : current)?.setting
+  return gainMs > Math.max(GAIN_MS_MIN, GAIN_SHARE_MIN * meanMs) ? fastest : current
 }
 
 interface Findings extends Pick<Advice, 'reads' | 'writes' | 'failed' | 'n'> {

@@ -112,9 +112,22 @@ export function survivalLost(before: Survival, after: Survival): string[] {
   })
 }
 
-/** Whether the second setting gives up nothing: no failure that is survived, and no call that stays in its zone. */
+/** What the second setting gives up, each as a phrase: failures that are survived, and calls that stay in their zone. */
+export function givenUp(before: Survival, after: Survival): string[] {
+  const leaving = [...before.localCalls].filter((call) => !after.localCalls.has(call))
+  const kinds = [...new Set(leaving.map((call) => call.slice(0, call.indexOf(' '))))]
+  const local = kinds.length > 0 ? [`some ${kinds.join(' and ')} no longer stay in their zone`] : []
+  return [...survivalLost(before, after), ...local]
+}
+
 export function isAsSturdy(before: Survival, after: Survival): boolean {
-  return survivalLost(before, after).length === 0 && [...before.localCalls].every((call) => after.localCalls.has(call))
+  return givenUp(before, after).length === 0
+}
+
+/** Whether the second setting survives the loss of each zone that both the reads and the writes of the first survive. */
+export function keepsZones(before: Survival, after: Survival): boolean {
+  const [had = [], has = []] = [before, after].map((survival) => survivedByAllCalls(survival).zones?.reads)
+  return had.every((zone) => has.includes(zone))
 }
 
 /** The failures that reads and writes both survive. */

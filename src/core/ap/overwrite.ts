@@ -21,11 +21,14 @@
  * timestamp, after the first lost to a fast clock.
  *
  * The map reads first if two write quorums need not intersect (2w <= n). A removal does so whenever w < r, since a value
- * that was written below w would outlive it. If no read quorum answers, the write goes on
+ * that was written below w would outlive it, and so does a write whose readers merge siblings. If no read quorum answers, the write goes on
  * above what the other replicas hold (preceding-read.ts), and is not strict. The map also reads after a write to
  * recovering replicas, which cannot report their versions. A sloppy quorum contains no read quorum, so a second write
  * after one asks again, and a third may follow. Writes at levels that need not intersect reads guarantee nothing, and
  * take one round trip.
+ *
+ * A put can learn that the map was altered, and then ends with other quorums than were planned. If those need a read
+ * that was not made, the read and a second copy follow.
  */
 import { EMPTY_CONTEXT, joinContexts, type CausalContext } from '../model/records/causal-context.ts'
 import { contextOf, versionsOf } from '../model/records/merge.ts'
@@ -34,8 +37,7 @@ import { readLevelOf, type Level } from '../model/quorum/level.ts'
 import type { Replaces } from '../protocol/message.ts'
 import type { GetResult } from './get.ts'
 import type { GetCall } from '../requests/coordinator-calls.ts'
-import type { LevelQuorum } from '../requests/keyspace.ts'
-import type { PutResult } from './put-plan.ts'
+import type { PutResult, WriteGuarantees } from './put-plan.ts'
 
 /** The next call to the coordinator, or the result. */
 export type OverwriteStep =
@@ -50,22 +52,20 @@ export type OverwriteStep =
 
 export interface OverwritePlan {
   /** The guarantees of the write quorum. */
-  readonly write: Pick<LevelQuorum, 'strict' | 'containsReadQuorum' | 'seesEarlierWrites'>
+  readonly write: WriteGuarantees
   /** The level that the call or its handle names. */
   readonly level?: Level | undefined
   /** The option of the handle. It has no effect on a write quorum that contains a read quorum. */
   readonly readFirst?: boolean | undefined
-  /** Whether it deletes the key, or a part of a typed value. */
-  readonly removes?: boolean | undefined
+  /** Whether readers would see a version that it has missed, although that ranks lower: after a removal, or with `resolve`. */
+  readonly showsMissed?: boolean | undefined
   /** The map's context for the key. */
   readonly seen: CausalContext | undefined
 }
 
 export class Overwrite {
-  readonly #write: OverwritePlan['write']
-  readonly #level: Level | undefined
-  readonly #readFirst: boolean | undefined
-  readonly #needsRead: boolean
+  readonly #plan: OverwritePlan
+  #write: WriteGuarantees
   #isStrict: boolean
   #seen: CausalContext
   #hasWritten = false
@@ -79,13 +79,19 @@ export class Overwrite {
   #ignoresReports = false
 
   constructor(plan: OverwritePlan) {
+    this.#plan = plan
     this.#write = plan.write
-    this.#level = plan.level
-    this.#readFirst = plan.write.containsReadQuorum ? undefined : plan.readFirst
-    this.#needsRead =
-      plan.write.strict && !plan.write[plan.removes === true ? 'containsReadQuorum' : 'seesEarlierWrites']
     this.#isStrict = plan.write.strict && this.#readFirst !== false
     this.#seen = plan.seen ?? EMPTY_CONTEXT
+  }
+
+  get #readFirst(): boolean | undefined {
+    return this.#write.containsReadQuorum ? undefined : this.#plan.readFirst
+  }
+
+  get #readsFirst(): boolean {
+    const { strict, containsReadQuorum, seesEarlierWrites } = this.#write
+    return this.#readFirst ?? (strict && !(this.#plan.showsMissed === true ? containsReadQuorum : seesEarlierWrites))
   }
 
   /** Whether the write ranks above all that was acknowledged before it, if its put is strict. */
@@ -96,11 +102,11 @@ export class Overwrite {
   /** The options of its reads. Unless the handle asks for it, a read needs no more replicas than the write. */
   get reading(): Pick<GetCall, 'level' | 'mayBePartial'> {
     if (this.#readFirst === true || this.#write.containsReadQuorum) return { level: undefined, mayBePartial: false }
-    return { level: this.#isStrict ? undefined : readLevelOf(this.#level), mayBePartial: true }
+    return { level: this.#isStrict ? undefined : readLevelOf(this.#plan.level), mayBePartial: true }
   }
 
   begin(): OverwriteStep {
-    return (this.#readFirst ?? this.#needsRead) ? { kind: 'get' } : this.#put('held')
+    return this.#readsFirst ? { kind: 'get' } : this.#put('held')
   }
 
   /**
@@ -120,7 +126,9 @@ export class Overwrite {
   }
 
   put(result: PutResult): OverwriteStep {
-    const { beside, receipt, isReported = true, rank, outrankedBy } = result
+    const { write = this.#write, beside, receipt, rank, outrankedBy } = result
+    const hasMissedRead = write !== this.#write && this.#adopt(write)
+    const isReported = result.isReported !== false && !hasMissedRead
     const isAlone = (this.#ignoresReports || (isReported && beside === undefined)) && receipt.superseded === undefined
     const isLast = this.#hasWritten && (this.#isInformed || receipt.sloppy)
     if (isAlone || isLast || !this.#isStrict) return { kind: 'done', result }
@@ -131,6 +139,14 @@ export class Overwrite {
     else if (rank !== undefined) this.#placement = { kind: 'same', rank }
     if (!isReported) return { kind: 'get' }
     return this.#put(this.#isInformed ? 'seen' : 'held')
+  }
+
+  /** Takes the guarantees of the quorum that a put has used, and returns whether they call for a read that was not made. */
+  #adopt(write: WriteGuarantees): boolean {
+    const hasPlannedRead = this.#readsFirst
+    this.#write = write
+    this.#isStrict &&= write.strict && this.#readFirst !== false
+    return this.#readsFirst && !hasPlannedRead && !this.#isInformed
   }
 
   #put(replaces: Replaces): OverwriteStep {

@@ -63,8 +63,12 @@ export interface Conflicts {
   readonly outrankedBy?: Rank | undefined
 }
 
+export type WriteGuarantees = Pick<LevelQuorum, 'strict' | 'containsReadQuorum' | 'seesEarlierWrites'>
+
 export interface PutResult extends Conflicts {
   readonly kind: 'put'
+  /** Those of the quorum that it has used. The keyspace may have been altered since the call. */
+  readonly write?: WriteGuarantees | undefined
   /** The context of the call, plus this write. */
   readonly context: CausalContext
   readonly receipt: Receipt
@@ -78,16 +82,18 @@ export class StoredWrite implements PutResult {
   readonly isReported: boolean
   readonly rank: Rank | undefined
   readonly outrankedBy: Rank | undefined
+  readonly write: WriteGuarantees | undefined
   readonly #seen: CausalContext
   readonly #version: Dot | Stamp
 
   constructor(
     seen: CausalContext,
     version: Dot | Stamp,
-    { receipt, beside, isReported, rank, outrankedBy }: Omit<PutResult, 'kind' | 'context'>,
+    { write, receipt, beside, isReported, rank, outrankedBy }: Omit<PutResult, 'kind' | 'context'>,
   ) {
     this.#seen = seen
     this.#version = version
+    this.write = write
     this.receipt = receipt
     this.beside = beside
     this.isReported = isReported === true

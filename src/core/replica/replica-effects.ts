@@ -79,9 +79,14 @@ export class ReplicaEffects {
     const { writes, dependsOnAll, messages } = this.step
     // Such a request reads no record, so `touchedStaged` would be that of the request before it.
     const isUnread = messages[0]?.kind === 'refused' && BEFORE_READING.has(messages[0].code)
+    // This answer counts towards no quorum. It tells a lagging sender the present options, ahead of the refusal of its next request.
+    const isAdvice = message?.kind === 'open' && message.id === 0 && messages[0]?.kind === 'opened'
     const waits =
       journal.durable &&
-      (message === undefined || writes.length > 0 || dependsOnAll || (!isUnread && dependsOnStaged(message, journal)))
+      (message === undefined ||
+        writes.length > 0 ||
+        dependsOnAll ||
+        (!isUnread && !isAdvice && dependsOnStaged(message, journal)))
     for (const change of writes) {
       journal.stage(change)
       // Some writes have no answer. They are flushed at the end of the turn all the same.

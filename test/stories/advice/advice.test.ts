@@ -89,15 +89,16 @@ test('the default map: has a row for each pair, and no key or value', () =>
     )
   }))
 
-test('a weak map: learns how stale its reads are, and is not advised to survive less', () =>
+test('a weak map: learns how stale its reads are, and what fresh ones cost', () =>
   inRegions(
     async (rack) => {
       const advice = await watch(rack)
       expect(lowOf(advice.today.stale)).toBeGreaterThan(0.05)
       expect(advice.today.behindMs?.max).toBeGreaterThan(10)
-      expect(advice.recommended).toBeUndefined()
+      expect(advice.recommended).toMatchObject({ read: 2, write: 2 })
+      expect(advice.givesUp).toContain('reads survive 1 failed replica instead of 2')
       expect(adviceText(advice)).toMatch(
-        /Stale reads today: [\d.]+ to [\d.]+ %, typically by [^]*These are always fresh .*: r 2, w 2\./,
+        /Stale reads today: [\d.]+ to [\d.]+ %, typically by [^]*survives a failure: r 2, w 2\..*\nThe price: reads survive 1/,
       )
     },
     { r: 1, w: 1 },

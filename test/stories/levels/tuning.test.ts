@@ -233,6 +233,53 @@ describe('a handle with other quorums than its map', () => {
       expect(rack.node('b').health()).toMatchObject({ ready: true, warnings: [] })
     }))
 
+  const CALLS: Readonly<Record<string, (store: Store) => Promise<unknown>>> = {
+    get: (store) => store.map('carts', OTHER).get('alice'),
+    has: (store) => store.map('carts', OTHER).has('alice'),
+    set: (store) => store.map('carts', { mode: 'cp' }).set('alice', 2),
+    update: (store) => store.map('carts', OTHER).update('alice', () => 2),
+    clear: (store) => store.map('carts', OTHER).clear(),
+    add: (store) => store.map('carts', { type: 'counter' }).add('alice'),
+    put: (store) => store.keyspace('carts', { mode: 'ap', ...OTHER }).put('alice', 2),
+    'a scan without options': (store) => store.map('likes').keys().next(),
+  }
+
+  test.for(Object.entries(CALLS))('whose %s has failed: is forgiven once, and not twice', ([, call]) =>
+    withCarts(async (rack) => {
+      await rack.node('a').map('likes', { type: 'counter' }).add('post', 1, { level: 'all' })
+      const [once, twice, together] = [rack.node('b'), rack.node('c'), await clientOf(rack)]
+      for (const store of [once, twice, twice])
+        expect((await failureOf(call(store))).code).toBe('QUORATE_KEYSPACE_MISMATCH')
+      await Promise.all([failureOf(call(together)), failureOf(call(together))])
+      expect([once, twice, together].map(codesOf)).toEqual([[], ['keyspace-mismatch'], ['keyspace-mismatch']])
+    }),
+  )
+
+  test('whose one call of many keys has failed: is forgiven', () =>
+    withCarts(async (rack) => {
+      await failureOf(
+        rack
+          .node('b')
+          .map('carts', OTHER)
+          .setMany(KEYS.map((key) => [key, 1] as const)),
+      )
+      expect((await rack.node('c').map('carts', OTHER).getMany(KEYS)).errors.size).toBe(KEYS.length)
+      expect([rack.node('b'), rack.node('c')].map(codesOf)).toEqual([[], []])
+    }))
+
+  test('behind 10,000 unused handles of a client: is found, and no look-up displaces a call', () =>
+    withCarts(async (rack) => {
+      const client = await clientOf(rack)
+      await client.map('carts').get('alice')
+      for (let at = 0; at < 10_000; at++) client.map(`tenant-${at}`, { mode: 'cp' })
+      client.map('carts', OTHER)
+      await Promise.resolve()
+      expect(client.status().inFlight).toBeLessThanOrEqual(16)
+      await Promise.all(KEYS.map((key) => client.map('carts').set(key, 1)))
+      await sleep(1_000)
+      expect(client.health().warnings).toEqual([expect.stringContaining('registered with other options')])
+    }))
+
   test('in a process that has been ready: is a warning', () =>
     withCarts(async (rack) => {
       expect(rack.node('b').health().ready).toBe(true)
@@ -324,6 +371,67 @@ describe('a change of the quorums', () => {
       expect(await rack.node('a').map('carts', { n: 3, r: 1, w: 3 }).get('alice')).toBe(1)
     }))
 
+  test('after another one: warns wherever a handle names the first options, until those are back', () =>
+    withCarts(async (rack) => {
+      const logged: string[] = []
+      const logger = { info() {}, error() {}, warn: (line: string) => void logged.push(line) }
+      const client = await rack.machine('d').run(() => connect({ replicas: { a: urlOf('a') }, logger }))
+      const operator = await clientOf(rack)
+      const pods = [rack.node('b'), client]
+      const use = (): Promise<unknown> => Promise.all(pods.map((pod) => pod.map('carts', { r: 2, w: 2 }).get('alice')))
+      await use()
+      expect(await operator.alterKeyspace('carts', { r: 1, w: 2 })).not.toHaveProperty('warning')
+      await use()
+      expect(pods.flatMap((pod) => pod.health().warnings)).toEqual([])
+      expect((await operator.alterKeyspace('carts', { r: 1, w: 1 })).warning).toContain('was altered before')
+      await use()
+      const WARNING = 'works only until the process restarts'
+      for (const lines of [rack.log, logged]) expect(lines.filter((line) => line.includes(WARNING))).toHaveLength(1)
+      for (const pod of pods)
+        expect(pod.health()).toMatchObject({ ready: true, warnings: [expect.stringContaining(WARNING)] })
+      expect(rack.node('a').health().warnings).toEqual([])
+      await operator.alterKeyspace('carts', { r: 2, w: 2 })
+      await use()
+      expect(pods.flatMap((pod) => pod.health().warnings)).toEqual([])
+    }))
+
+  test('twice, on busy disks: fails no call of a client that has missed the second', () =>
+    withCarts(async (rack) => {
+      const offers = (await clientOf(rack)).map('carts')
+      await rack.node('a').alterKeyspace('carts', { r: 1, w: 3 })
+      await offers.get('alice')
+      await rack.node('a').alterKeyspace('carts', { r: 2, w: 2 })
+      for (const name of 'abc') rack.machine(name).disk.flushMs = 50
+      const busy = rack
+        .node('a')
+        .map('visits')
+        .setMany(KEYS.map((key) => [key, 1] as const))
+      await sleep(260)
+      const writing = rack.node('a').map('visits').set('more', 1)
+      await sleep(5)
+      expect((await offers.details('alice')).receipt).toMatchObject({ level: '2', strict: true })
+      await Promise.all([busy, writing])
+    }))
+
+  test.for([
+    [{ r: 3, w: 1 }, true],
+    [{ r: 1, w: 1 }, false],
+  ] as const)(
+    'to %j, which a client learns of during a set: its receipt has strict %s, and means it',
+    ([quorums, strict]) =>
+      withCarts(async (rack) => {
+        const resolve = (siblings: string[]): string => siblings.toSorted().join()
+        const carts = (await clientOf(rack)).map<string>('carts', { resolve })
+        await carts.get('bob')
+        await rack.node('a').alterKeyspace('carts', quorums)
+        for (const from of 'abc') for (const to of 'abc'.replace(from, '')) rack.delay(from, to, 300)
+        for (const name of 'abc') await rack.node(name).map('carts').set('bob', name, { level: 'one' })
+        expect(await carts.set('bob', 'new')).toMatchObject({ level: '1', strict })
+        await sleep(2_000)
+        expect((await carts.get('bob', { level: 'all' })) === 'new').toBe(strict)
+      }),
+  )
+
   test('that survives less: warns, with the way back', () =>
     withCarts(async (rack) => {
       expect(await rack.node('a').alterKeyspace('carts', { r: 1, w: 2 })).not.toHaveProperty('warning')
@@ -358,6 +466,20 @@ test.for([{}, { conflicts: 'lww' }] as const)(
       expect(await rack.node('b').map('archive').get('key')).toBe('c')
     }),
 )
+
+test('a set with r 3, w 2 and resolve: also replaces what one distant replica has acknowledged', () =>
+  inRack({ exchangeMs: 0 }, async (rack) => {
+    await rack.named('abc')
+    await sleep(2_000)
+    const cartsAt = (name: string) =>
+      rack.node(name).map<string[]>('carts', { r: 3, w: 2, resolve: (all) => all.flat() })
+    for (const name of 'ac') await cartsAt(name).set('alice', [], { level: 'all' })
+    for (const name of 'ab') rack.delay('c', name, 200)
+    await rack.machine('c').run(() => cartsAt('c').set('alice', ['milk'], { level: 'one' }))
+    expect((await rack.machine('a').run(() => cartsAt('a').set('alice', ['tea']))).strict).toBe(true)
+    await sleep(2_000)
+    expect(await cartsAt('b').get('alice')).toEqual(['tea'])
+  }))
 
 test('a removal from a set with r 3, w 2: also removes what one distant replica has acknowledged', () =>
   inRack({ exchangeMs: 0 }, async (rack) => {

@@ -129,6 +129,16 @@ test('the change that is sent fails: the one that it replaces was not written, a
     ])
   }))
 
+test('the last change is too large for its key: only that one fails, and those before it are written in their order', () =>
+  farApart(async (store) => {
+    const notes = store.map<string>('accounts', { type: 'map' })
+    await notes.set('alice', 'photo', 'x'.repeat(700_000))
+    const values = ['first', 'second', 'third', 'y'.repeat(700_000)]
+    const results = await Promise.allSettled(values.map((value) => notes.set('alice', 'note', value)))
+    expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'fulfilled', 'rejected'])
+    expect((await notes.get('alice'))['note']).toBe('third')
+  }))
+
 test('a session has seen a write that is out of reach: its change fails, and that of another session does not', () =>
   farApart(async (store, rack) => {
     const lost = rack.node('c').session()

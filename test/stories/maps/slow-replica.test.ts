@@ -256,29 +256,31 @@ describe("a process's own disk takes 300 ms for a flush", () => {
 })
 
 test.for([
-  ['without resolve: all succeed', {}, undefined],
-  ['with resolve: some end in doubt', { resolve: union }, { outcome: 'unknown', retry: 'no' }],
-] as const)('a replica crashes while it flushes the sets of a client, %s, and deleted carts stay deleted', (row) =>
-  inThree(async (rack) => {
-    const [, options, failure] = row
-    const client = await rack.machine('f').run(() => connect({ replicas: { a: urlOf('a') } }))
-    const onAll = <Out>(keys: readonly string[], call: (carts: Carts, key: string) => Promise<Out>): Promise<Out[]> =>
-      rack.machine('f').run(() => Promise.all(keys.map((key) => call(client.map<string[]>('carts', options), key))))
-    await onAll(KEYS, (carts, key) => carts.get(key))
-    for (let round = 0; round < 3; round++) {
-      rack.machine('c').disk.flushMs = 20
-      const keys = KEYS.map((key) => `${key}-${round}`)
-      setTimeout(() => rack.crash('c'), 15)
-      const ends = await onAll(keys, (carts, key) => endOf(carts.set(key, ['milk'])))
-      expect(ends.find(Boolean)).toEqual(failure && expect.objectContaining(failure))
-      const acknowledged = keys.filter((_, at) => ends[at] === undefined)
-      await onAll(acknowledged, (carts, key) => carts.delete(key))
-      rack.machine('c').disk.flushMs = 1
-      await rack.named('c', 'abc')
-      await sleep(12_000)
-      expect((await onAll(acknowledged, (carts, key) => carts.get(key))).filter(Boolean)).toEqual([])
-    }
-  }),
+  ['without resolve', {}],
+  ['with resolve', { resolve: union }],
+] as const)(
+  'a replica crashes while it flushes the sets of a client %s: all succeed, and deleted carts stay deleted',
+  (row) =>
+    inThree(async (rack) => {
+      const [, options] = row
+      const client = await rack.machine('f').run(() => connect({ replicas: { a: urlOf('a') } }))
+      const onAll = <Out>(keys: readonly string[], call: (carts: Carts, key: string) => Promise<Out>): Promise<Out[]> =>
+        rack.machine('f').run(() => Promise.all(keys.map((key) => call(client.map<string[]>('carts', options), key))))
+      await onAll(KEYS, (carts, key) => carts.get(key))
+      for (let round = 0; round < 3; round++) {
+        rack.machine('c').disk.flushMs = 20
+        const keys = KEYS.map((key) => `${key}-${round}`)
+        setTimeout(() => rack.crash('c'), 15)
+        const ends = await onAll(keys, (carts, key) => endOf(carts.set(key, ['milk'])))
+        expect(ends.find(Boolean)).toBeUndefined()
+        const acknowledged = keys.filter((_, at) => ends[at] === undefined)
+        await onAll(acknowledged, (carts, key) => carts.delete(key))
+        rack.machine('c').disk.flushMs = 1
+        await rack.named('c', 'abc')
+        await sleep(12_000)
+        expect((await onAll(acknowledged, (carts, key) => carts.get(key))).filter(Boolean)).toEqual([])
+      }
+    }),
 )
 
 describe('the report of lost updates', () => {

@@ -86,7 +86,7 @@ const QUORUM_TEXT = {
   bytesMax: 16_384,
 }
 
-const MEMBERS = [...'abcdefgh'].map((id, at) => ({ id, zone: at < 3 ? 'eu' : 'us' }))
+const MEMBERS = 'abcdefgh'.split('').map((id, at) => ({ id, zone: at < 3 ? 'eu' : 'us' }))
 const CLUSTER = membershipOf(MEMBERS)
 const CARTS: KeyspaceDefinition = { name: 'carts', mode: 'ap', n: 3, read: '2', write: '2', conflicts: 'siblings' }
 const DEFINITION = '["carts","ap",3,"2","2","siblings"]'
@@ -272,7 +272,7 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
     searchMs: 1_000,
     parse: (input) => {
       const text = input.toString()
-      return typeof parseQuorums({ read: text, write: text, zones: { eu: [...'abc'], us: [...'def'] } })
+      return typeof parseQuorums({ read: text, write: text, zones: { eu: 'abc'.split(''), us: 'def'.split('') } })
     },
   },
   'HTTP addresses': {

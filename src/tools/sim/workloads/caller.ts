@@ -198,7 +198,7 @@ export class Caller {
       }
       const make: CallMaker = ({ coordinator, keyspace, tag }) => {
         try {
-          overwrite ??= coordinator.overwrite({ keyspace, key, level, removes: isDelete }, follows?.context)
+          overwrite ??= coordinator.overwrite({ keyspace, key, level, showsMissed: isDelete }, follows?.context)
         } catch (error) {
           if (!(error instanceof QuorateError)) throw error
           // A level can name a replica that has handed the key to a new member. This put is refused for the same

@@ -127,7 +127,7 @@ export class Changes {
       const make: CallMaker = ({ coordinator, tag }) => {
         const keyspace = this.#keyspace(coordinator, key.type)
         const at = { keyspace, key: key.name, level: undefined }
-        replacing ??= new ReplacingChange(change, coordinator.overwrite({ ...at, removes: true }, undefined))
+        replacing ??= new ReplacingChange(change, coordinator.overwrite({ ...at, showsMissed: true }, undefined))
         const next = step ?? replacing.begin(readsFirst)
         const call = { tag, keyspace, key: key.name, timeoutMs: TIMEOUT_MS }
         return next.kind === 'put' ? { ...call, ...next, replaces: 'merges' } : { ...call, kind: 'get' }
