@@ -1,5 +1,7 @@
-/** The figures of virtual time: README's table with its picture, and the grids of R against W in the manual. */
+/** The figures of virtual time: README's tables with their picture, and the grids of R against W in the manual. */
 import { headlineSection, type HeadlineResult } from '../../src/tools/bench/headline/part.ts'
+import { homeSection, type HomeResult } from '../../src/tools/bench/headline/home-region.ts'
+import type { Section } from '../../src/tools/bench/report/section.ts'
 import { pictureFile } from '../../src/tools/bench/report/html.ts'
 import { percentileText, shareText, staleOf } from '../../src/tools/bench/matrix/figures.ts'
 import type { CellResult } from '../../src/tools/bench/matrix/tally.ts'
@@ -8,7 +10,6 @@ export const GRID_PAGE = 'docs/reference/benchmarks.md'
 export const PICTURE = 'docs/trade-off.svg'
 
 const BLOCK = /<!-- figures: grids -->\n[^]*?<!-- end -->/
-const HEADLINE = /<!-- figures: headline -->\n[^]*?<!-- end -->/
 
 /** Runs the command line with these arguments, and returns what it prints. */
 type Quorate = (args: readonly string[]) => Promise<string>
@@ -18,27 +19,26 @@ interface Report<Figures> {
 }
 
 export async function withHeadline(page: string, quorate: Quorate): Promise<{ page: string; picture: string }> {
-  const { sections } = JSON.parse(await quorate(['bench', '--only', 'headline', '--json'])) as Report<HeadlineResult>
-  const {
-    lead = [],
-    columns,
-    rows,
-    notes,
-    plots = [],
-  } = headlineSection(sections[0]?.rows.map(({ figures }) => figures) ?? [])
+  const report = JSON.parse(await quorate(['bench', '--only', 'headline', '--json'])) as Report<
+    HeadlineResult & HomeResult
+  >
+  const [first = [], second = []] = report.sections.map(({ rows }) => rows.map(({ figures }) => figures))
+  const settings = headlineSection(first)
+  return {
+    page: withBlock(withBlock(page, 'headline', settings), 'home region', homeSection(second)),
+    picture: (settings.plots ?? []).map(pictureFile).join(''),
+  }
+}
+
+function withBlock(page: string, name: string, { lead = [], columns, rows, notes }: Section): string {
   const heads = columns.map((column) => column.replace('\n', '<br>'))
   const table = markdownOf(
     heads,
-    rows.map(({ name, cells }) => [name, ...cells]),
+    rows.map((row) => [row.name, ...row.cells]),
   )
-  const block = [
-    '<!-- figures: headline -->',
-    ...lead,
-    table,
-    notes.map((note) => `* ${note}`).join('\n'),
-    '<!-- end -->',
-  ]
-  return { page: page.replace(HEADLINE, () => block.join('\n\n')), picture: plots.map(pictureFile).join('') }
+  const start = `<!-- figures: ${name} -->`
+  const block = [start, ...lead, table, notes.map((note) => `* ${note}`).join('\n'), '<!-- end -->']
+  return page.replace(new RegExp(`${start}\\n[^]*?<!-- end -->`), () => block.join('\n\n'))
 }
 
 /** The block shows what the last `quorate bench` before it prints. */

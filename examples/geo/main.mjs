@@ -1,60 +1,58 @@
 /**
- * Three zones on three continents: local quorums are quick and go on when a zone is cut off; quorums of every zone are slow
- * and see everything. Run it: `node main.mjs`
+ * A map with a home region. Its calls stay at home, and are still strict from everywhere, which no pair of R and W can do.
+ * Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
 import { startLocalCluster } from 'quorate'
 
 const ONE_WAY_MS = 40
-const zones = ['us', 'us', 'us', 'eu', 'eu', 'eu', 'asia', 'asia', 'asia']
-// Nine replicas in one process make 81 connections, which takes a busy machine a while.
-const cluster = await startLocalCluster({ replicas: 9, zones, timeoutMs: 30_000 })
+const zones = ['dublin', 'dublin', 'dublin', 'virginia', 'virginia', 'virginia']
+// Six replicas in one process make many connections, which takes a busy machine a while.
+const cluster = await startLocalCluster({ replicas: 6, zones, timeoutMs: 30_000 })
 const zoneOf = (/** @type {string} */ id) => zones[cluster.ids.indexOf(id)] ?? ''
 const idsIn = (/** @type {string} */ zone) => cluster.ids.filter((id) => zoneOf(id) === zone)
 const nodeIn = (/** @type {string} */ zone) => cluster.node(idsIn(zone)[0] ?? '')
-
-/** @type {(zone: string) => import('quorate').ReplicatedMap<string>} */
-const profilesIn = (zone) => nodeIn(zone).map('profiles', { n: 9, read: 'local-quorum', write: 'local-quorum' })
-
-/** The zones of the replicas that had a write when it was acknowledged. */
-function zonesWith(/** @type {import('quorate').Receipt} */ { replicas }) {
-  const ids = Object.keys(replicas).filter((id) => replicas[id]?.state === 'current')
-  return [...new Set(ids.map(zoneOf))].toSorted().join(', ')
-}
-
-/** Heals the network, and resolves once this node reaches all others again. */
-function healed(/** @type {import('quorate').Node} */ node) {
-  cluster.heal()
-  return new Promise((resolve) => {
-    node.observe(() => node.members().every(({ state }) => state === 'reachable') && resolve(node))
-  })
-}
 
 for (const from of cluster.ids) {
   for (const to of cluster.ids) if (zoneOf(from) !== zoneOf(to)) cluster.slow({ from, to, delayMs: ONE_WAY_MS })
 }
 
-const [eu, us] = [profilesIn('eu'), profilesIn('us')]
-// The first call of a process also registers the map, which takes a majority from several regions. It is not timed.
-await Promise.all([eu.set('alice', 'hello', { level: 'all' }), us.has('alice')])
-const near = await eu.set('alice', 'bonjour')
-console.log(`a write at local-quorum in eu: ${near.ms.toFixed(0)} ms, acknowledged in ${zonesWith(near)}`)
-const far = await eu.set('alice', 'salut', { level: 'each-quorum' })
-console.log(`a write at each-quorum: ${far.ms.toFixed(0)} ms, acknowledged in ${zonesWith(far)}`)
-console.log(`strict against reads in any zone: ${near.strict} and ${far.strict}`)
-assert.equal(zonesWith(far), 'asia, eu, us')
-assert.deepEqual([near.strict, far.strict], [false, true])
-assert.equal(await us.get('alice'), 'salut')
+// Each key has six copies, and a write waits for two of the three in Dublin. The store derives the read quorum from that.
+/** @type {(zone: string) => import('quorate').ReplicatedMap<string>} */
+const ordersIn = (zone) => nodeIn(zone).map('orders', { n: 6, write: 'majority of @dublin' })
+// A key that is read and then changed belongs in a CP map, whose updates stay at home too.
+/** @type {import('quorate').ReplicatedMap<number>} */
+const stock = nodeIn('dublin').map('stock', { mode: 'cp', n: 6, phase2: 'majority of @dublin' })
+const [home, abroad] = [ordersIn('dublin'), ordersIn('virginia')]
 
-console.log('the cable to eu breaks')
-cluster.partition(idsIn('eu'))
-await eu.set('alice', 'allô')
-console.log('eu goes on at local-quorum')
-await assert.rejects(us.set('alice', 'howdy', { level: 'each-quorum' }), { code: 'QUORATE_UNAVAILABLE' })
-console.log('each-quorum in us is refused')
+// The first call of a process also registers its map, which takes a majority from both regions. It is not timed.
+await Promise.all([home.set('alice', 'nothing'), abroad.has('alice'), stock.set('tea', 10)])
 
-await healed(nodeIn('us'))
-assert.equal(await us.get('alice', { level: 'each-quorum' }), 'allô')
-console.log('mended: a read at each-quorum sees what eu wrote meanwhile')
+const written = await home.set('alice', 'tea')
+console.log(`a write in Dublin: ${written.ms.toFixed(0)} ms`)
+for (const [where, orders] of Object.entries({ Dublin: home, Virginia: abroad })) {
+  const { value, receipt } = await orders.details('alice')
+  console.log(`a read in ${where}: ${receipt.ms.toFixed(0)} ms, finds ${value}, strict: ${receipt.strict}`)
+  assert.deepEqual([value, receipt.strict], ['tea', true])
+}
+
+console.log('the cable between the regions breaks')
+cluster.partition(idsIn('dublin'))
+await home.set('alice', 'tea and scones')
+assert.equal(await stock.update('tea', (left = 0) => left - 1), 9)
+console.log('Dublin goes on: it reads, writes and updates')
+await assert.rejects(abroad.get('alice'), { code: /^QUORATE_(UNAVAILABLE|TIMEOUT)$/ })
+const nearest = await abroad.details('alice', { level: 'one' })
+console.log(
+  `Virginia refuses strict reads. At the level one it finds ${nearest.value}, strict: ${nearest.receipt.strict}`,
+)
+
+cluster.heal()
+const virginia = nodeIn('virginia')
+await new Promise((resolve) => {
+  virginia.observe(() => virginia.members().every(({ state }) => state === 'reachable') && resolve(virginia))
+})
+assert.equal(await abroad.get('alice'), 'tea and scones')
+console.log('mended: Virginia sees what Dublin wrote meanwhile')
 await cluster.close()
-console.log('checked: local quorums went on alone; quorums of every zone met, and refused what they could not see')
+console.log('checked: calls stayed at home, and no strict read missed a write')

@@ -211,7 +211,9 @@ export class ReplicaHost {
     if (this.#queue.isBusy && (this.#queue.has(this.#config.localIndex) || !this.#isCached(keyspace, key))) return null
     try {
       const record = this.#failed ? null : this.#config.replica.readNow(keyspace, key, now, hash)
-      if (record !== null) this.traffic?.add(keyspace, key, false)
+      // The read of a register follows with a message.
+      if (record !== null && this.traffic !== undefined && this.#config.replica.definitionOf(keyspace)?.mode === 'ap')
+        this.traffic.add(keyspace, key, false)
       return record
     } catch {
       return null

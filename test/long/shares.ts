@@ -122,6 +122,7 @@ const LONG_ROWS: Readonly<Record<string, readonly RegExp[]>> = {
   'real/process/addresses': [/^a cluster that moves replica by replica/],
   'real/process/away': [/lww five replicas/, /siblings (cut off|five replicas)/, /lww (killed|cut off)/],
   'real/process/fleet-upgrade': [/on its volumes/, /by surge:/],
+  'real/process/zones': [/^nine processes/],
   'real/process/lost-state': [/^a disk that is lost, and one that is replaced/],
   'real/process/outage': [/^a partition of five/],
   'real/process/release': [

@@ -1,17 +1,23 @@
 /** Makes the calls of a plan through the public API, and records what each caller sees. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { QuorateError, type MapOptions, type ReplicatedMap, type Store } from '../../src/index.ts'
-import { valuesOf, type Operation, type Tenure } from './history.ts'
+import { QuorateError, type MapOptions, type Receipt, type ReplicatedMap, type Store } from '../../src/index.ts'
+import { AcknowledgedLaw } from './acknowledged.ts'
+import { textOf, valuesOf, type Operation, type Tenure } from './history.ts'
 import { DELETES, isAmong, READS, type Call, type Lock, type MapPlan } from './plan.ts'
 import type { Caller, Site } from './site.ts'
 import { ServedLaw } from './served.ts'
 
-type Result = Partial<Pick<Operation, 'seen' | 'shown' | 'outcome' | 'isHinted' | 'isUnsure'>>
+type Result = Partial<Pick<Operation, 'seen' | 'shown' | 'outcome' | 'isHinted' | 'isUnsure' | 'answered'>>
 
 const stored = ({ sloppy, strict, settled }: Readonly<Record<'sloppy' | 'strict' | 'settled', boolean>>): Result => ({
   isHinted: sloppy || !settled,
   isUnsure: !strict,
 })
+/** A read of a map that does not exist asks the registry, and one from memory asks nobody. */
+function answersIn({ replicas }: Receipt): Result {
+  const answered = Object.keys(replicas).filter((id) => replicas[id]?.ms !== undefined)
+  return answered.length === 0 ? {} : { answered }
+}
 const levelIn = ({ level }: Operation): object => (level === undefined ? {} : { level })
 
 async function onTyped(store: Store, options: MapPlan, operation: Operation): Promise<Result> {
@@ -83,6 +89,7 @@ function onMap(
           ...saw(siblings),
           shown: valuesOf(key, winner),
           isUnsure: !receipt.strict,
+          ...answersIn(receipt),
         }))
       case 'has':
         return (await map.has(key, how)) ? {} : { seen: [] }
@@ -103,12 +110,14 @@ export class Calls {
   /** The number of calls that stories have made. */
   ofStories = 0
   readonly served: ServedLaw
+  readonly acknowledged: AcknowledgedLaw
   readonly #site: Site
   #values = 0
 
   constructor(site: Site) {
     this.#site = site
     this.served = new ServedLaw(site)
+    this.acknowledged = new AcknowledgedLaw(site, this.served.definitions)
   }
 
   /** Resolves when the call has ended, which it never does if its process is killed. */
@@ -136,17 +145,22 @@ export class Calls {
     const carryOut = onMap(caller.store, options, call, operations)
     const ends = operations.map(async (operation) => {
       const acknowledge = operation.value === undefined ? undefined : ledger.begin(operation)
+      const holdAgainstLevel = this.acknowledged.begin(caller, operation)
       try {
         const result = await caller.machine.run(() => carryOut(operation))
         Object.assign(operation, { outcome: 'ok', endedAtMs: pods.nowMs }, result)
       } catch (error) {
         failure ??= (error as Error).message
+        const isOfMap = level === undefined && options.level === undefined && kind !== 'bounded get'
+        if (isOfMap && plan.setting.opensEarly === true && (error as QuorateError).code === 'QUORATE_INVALID_OPTION')
+          this.#site.report({ kind: 'served/options', what: `${textOf(operation)} is refused: ${failure}` })
         // A bulk call that fails may have written its other keys.
         if (error instanceof QuorateError && error.outcome === 'none' && kind !== 'setMany') operation.outcome = 'none'
         return this.codeOf(error)
       }
       if (operation.outcome !== 'ok') return operation.outcome
       acknowledge?.()
+      holdAgainstLevel()
       const disks = [...(ledger.fates.get(operation)?.keepers ?? [])].join(' ')
       return [
         operation.seen && `saw ${(operation.shown ?? operation.seen).join(' ') || 'nothing'}`,

@@ -1,5 +1,6 @@
 /** Draws the plan of a seed. Each plan leaves most kinds out, so that the others meet often (Groce et al., "Swarm Testing", 2012). */
 import { Random } from '../../src/core/base/random.ts'
+import { NAMED_SETS, ZONE_SETS } from './levels.ts'
 import { programOf } from './programs/draw.ts'
 import type { Event as TurnEvent, Plan as PlatformPlan } from './platform/plan.ts'
 import {
@@ -49,7 +50,14 @@ export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
   if (style === 'program') return { style, ...programOf(seed) }
   const dice = new Dice(seed)
   if (style === 'in-turn') return { style, seed, ...inTurn(dice) }
-  return { style, seed, ...(seed % 5 === 3 ? underLoad(dice) : overlapping(dice)) }
+  if (seed % 5 === 3) return { style, seed, ...underLoad(dice) }
+  const drawn = seed % 10 === 2 || seed % 10 === 6 ? overZones(dice) : overlapping(dice)
+  return {
+    style,
+    seed,
+    ...drawn,
+    steps: [...drawn.steps, ...setCallsOf(dice, drawn)].toSorted((a, b) => a.atMs - b.atMs),
+  }
 }
 
 function inTurn(dice: Dice): Omit<PlatformPlan, 'seed'> {
@@ -98,6 +106,66 @@ function overlapping(dice: Dice): Omit<Overlapping, 'seed'> {
   }))
   const steps = [...events, ...calls, ...breaks, ...streamOf(dice, maps, events), ...storiesOf(dice, events)]
   return { setting, maps, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
+}
+
+/** A fleet over three zones, whose maps have sets. One of four gets its zones only with a rollout. */
+function overZones(dice: Dice): Omit<Overlapping, 'seed'> {
+  const pods = dice.oneIn(15) ? 9 : dice.one(2, 3, 3, 4, 4, 5, 6, 6)
+  const hasLateZones = dice.oneIn(4)
+  const setting: Setting = {
+    storage: dice.one('volume', 'volume', 'volume', 'ephemeral'),
+    pods,
+    opensEarly: true,
+    isTuned: true,
+    ...(hasLateZones ? { hasLateZones } : { hasZones: true }),
+    ...(!dice.oneIn(3) && { regionMs: dice.one(10, 40) }),
+    ...(dice.oneIn(6) ? { size: Math.min(pods, 3) } : dice.oneIn(4) && { isOrdered: true }),
+    ...(dice.oneIn(6) && { hasClient: true }),
+  }
+  const setOf = (): MapPlan => {
+    const [n, set] = [dice.one(3, 6, 6, 9), dice.pick(Object.keys(ZONE_SETS))]
+    // A fleet that has its `n` members refuses a zone that none of them names.
+    const copies = hasLateZones ? Math.max(n, pods < 6 ? 6 : 12) : n
+    return dice.oneIn(3)
+      ? { mode: 'cp', n: copies, phase2: set }
+      : { mode: 'ap', n: copies, write: set, ...dice.one({}, {}, { conflicts: 'lww' }) }
+  }
+  const usual = dice.one<MapPlan>({ mode: 'ap' }, { mode: 'ap', n: 6 }, { mode: 'cp' })
+  const inEachZone = { mode: 'ap', level: { read: 'local-quorum', write: 'each-quorum' } } as const
+  const maps = { p: setOf(), q: hasLateZones || dice.oneIn(2) ? usual : dice.one<MapPlan>(setOf(), inEachZone) }
+  const later = times(dice.one(1, 1, 2), () => dice.one('rollout', 'scale', 'scale', 'stop', 'outage', 'cut', 'cut'))
+  let atMs = 0
+  const events = [...(hasLateZones ? ['rollout' as const] : []), ...later].map((kind): Timed => {
+    const { flaw: _, ...event } = eventOf(dice, kind, setting)
+    const isOfZone = kind === 'cut' && !dice.oneIn(3)
+    atMs += 1_000 + dice.below(8_000)
+    return {
+      ...event,
+      atMs,
+      ...(isOfZone && { shape: 'zone', forMs: pods <= 6 && dice.oneIn(4) ? 135_000 : event.forMs }),
+    }
+  })
+  const steps = [...events, ...callsOf(dice, { setting, maps, events }), ...streamOf(dice, maps, events)]
+  return { setting, maps, steps }
+}
+
+/** Each call writes or reads keys of its own at a set, or at a level above that of its map. Several keys have several lists. */
+function setCallsOf(dice: Dice, { setting, maps, steps }: Omit<Overlapping, 'seed'>): Step[] {
+  const names = Object.keys(maps).filter((name) => maps[name]?.mode === 'ap' && maps[name].type === undefined)
+  const levels = [
+    ...Object.keys(NAMED_SETS),
+    ...(setting.hasZones === true ? [...Object.keys(ZONE_SETS), 'each-quorum'] : []),
+    'all',
+  ]
+  const lastMs = Math.max(...steps.map(({ atMs }) => atMs))
+  return times(names.length === 0 || setting.pods < 3 ? 0 : 3, (round): Step[] => {
+    const [map, level, atMs] = [dice.pick(names), dice.pick(levels), round === 0 ? 100 : dice.below(lastMs + 1)]
+    const keys = times(6, (at) => `${map}${7_000 + 10 * round + at}`)
+    return [
+      { kind: 'set', by: dice.below(60), map, keys, level, atMs },
+      { kind: 'get', by: dice.below(60), map, keys, level: dice.pick(levels), atMs: atMs + dice.one(5, 30, 300) },
+    ]
+  }).flat()
 }
 
 const endOf = (events: readonly Timed[]): number => Math.max(...events.map(({ atMs, forMs }) => atMs + forMs))

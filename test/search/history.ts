@@ -68,6 +68,8 @@ export interface Operation {
   seen?: readonly string[]
   /** Those of them that the caller got, if that is less: the winner among siblings, or the first value of a watcher. */
   shown?: readonly string[]
+  /** The replicas that have answered a `get`, by its receipt. */
+  answered?: readonly string[]
   /** For a sloppy map: whether its receipt counts a fallback replica, or only replicas that are stopping. */
   isHinted?: boolean
   /** Whether its receipt has `strict: false`. For a read without a receipt: whether its caller lacked half of the processes. */

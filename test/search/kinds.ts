@@ -45,6 +45,7 @@ const DEPLOYMENTS: Tests<Setting> = {
   memory: ({ storage }) => storage === 'memory',
   zones: ({ hasZones }) => hasZones,
   regions: ({ regionMs }) => regionMs,
+  'late zones': ({ hasLateZones }) => hasLateZones,
   detour: ({ detourMs }) => detourMs,
   bandwidth: ({ bytesPerMs }) => bytesPerMs,
   'kept addresses': ({ keepsAddresses }) => keepsAddresses,
@@ -58,6 +59,7 @@ const MAPS: Tests<MapPlan> = {
   'n, r, w': ({ n }) => n,
   'level of map': ({ read }) => read,
   expression: ({ read, write }) => read === undefined && write,
+  'set of zones': ({ write, phase2 = write }) => phase2?.includes('@'),
   'level of handle': ({ level }) => typeof level !== 'object' && level,
   'two levels of handle': ({ level }) => typeof level === 'object',
   sloppy: ({ sloppy }) => sloppy,
@@ -69,6 +71,7 @@ const MAPS: Tests<MapPlan> = {
 
 const CALLS: Tests<Call> = {
   'level of call': ({ level }) => level,
+  'set of call': ({ level }) => String(level).includes(' '),
   'busy key': ({ keys }) => keys.some((key) => key.endsWith('busy')),
   'hot key': ({ keys }) => keys.some((key) => key.includes('hot')),
   burst: ({ keys }) => keys.length > 8,

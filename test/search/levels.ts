@@ -22,6 +22,38 @@ export const EXPRESSIONS: Readonly<Record<string, Readonly<Record<Side, Rule>>>>
   'a and b or c': { write: (up) => (up('a') && up('b')) || up('c'), read: (up) => (up('a') || up('b')) && up('c') },
 }
 
+type SetRule = (copies: readonly Copy[]) => boolean
+
+const ofZone = (zone: string, copies: readonly Copy[]): readonly Copy[] => copies.filter((copy) => copy.zone === zone)
+const hasUp = (id: string, copies: readonly Copy[]): boolean => copies.some((copy) => copy.id === id && copy.isUp)
+
+/** The sets over zones that are drawn: as the write quorums of a map, and as the levels of calls. */
+export const ZONE_SETS: Readonly<Record<string, SetRule>> = {
+  'majority of @east': (copies) => isMajority(ofZone('east', copies)),
+  'any of @east and any of @west': (copies) => ['east', 'west'].every((zone) => upIn(ofZone(zone, copies)) > 0),
+  '2 of (majority of @east, majority of @west, majority of @north)': (copies) =>
+    ['east', 'west', 'north'].filter((zone) => isMajority(ofZone(zone, copies))).length >= 2,
+}
+
+/** The sets over replicas that are drawn as the levels of calls. */
+export const NAMED_SETS: Readonly<Record<string, SetRule>> = {
+  'a and b': (copies) => hasUp('a', copies) && hasUp('b', copies),
+  'b and c': (copies) => hasUp('b', copies) && hasUp('c', copies),
+  'all of (c)': (copies) => hasUp('c', copies),
+}
+
+/**
+ * A read that follows from the writes of its map meets every one of them. While the copies lack a zone, the quorums of a map are all
+ * of them.
+ */
+function meetsSet(level: string, use: 'call' | 'write' | 'derived', copies: readonly Copy[]): boolean | undefined {
+  const rule = (ZONE_SETS[level] ?? NAMED_SETS[level]) as SetRule
+  const isThere = (word: string): boolean => copies.some(({ id, zone }) => word === id || word === `@${zone}`)
+  if (!(level.match(/@\w+|\b[a-z]\b/g) ?? []).every(isThere))
+    return use === 'call' ? undefined : upIn(copies) === copies.length
+  return use === 'derived' ? !rule(copies.map((copy) => ({ ...copy, isUp: !copy.isUp }))) : rule(copies)
+}
+
 const upIn = (copies: readonly Copy[]): number => copies.filter(({ isUp }) => isUp).length
 const isMajority = (copies: readonly Copy[]): boolean => 2 * upIn(copies) > copies.length
 
@@ -34,8 +66,14 @@ export function sidesOf({ mode, type }: MapPlan, { kind }: Asked): readonly Side
 
 export function levelOf(map: MapPlan, call: Asked, side: Side): Level {
   const level = namedLevel(map, call, side)
-  if (side === 'write') return level ?? map.w ?? map.write ?? 'quorum'
-  return level ?? map.r ?? map.read ?? (String(map.write) in EXPRESSIONS ? (map.write as string) : 'quorum')
+  const write = map.write ?? map.phase2
+  if (side === 'write') return level ?? map.w ?? write ?? 'quorum'
+  return (
+    level ??
+    map.r ??
+    map.read ??
+    (String(write) in EXPRESSIONS || String(write) in ZONE_SETS ? (write as string) : 'quorum')
+  )
 }
 
 /** Whether the level of a call is an expression that names a replica which is not among these. */
@@ -53,6 +91,10 @@ export function isMet(
 ): boolean | undefined {
   const level = levelOf(map, call, call.side)
   const inZone = (zone: Copy['zone']): readonly Copy[] => copies.filter((copy) => copy.zone === zone)
+  if (level in ZONE_SETS || level in NAMED_SETS) {
+    const own = call.side === 'read' ? 'derived' : 'write'
+    return meetsSet(String(level), namedLevel(map, call, call.side) === undefined ? own : 'call', copies)
+  }
   const rule = EXPRESSIONS[level]?.[call.side]
   if (rule !== undefined) return rule((id) => copies.some((copy) => copy.id === id && copy.isUp))
   if (level === 'quorum') return isMajority(copies)

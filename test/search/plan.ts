@@ -10,6 +10,8 @@ export interface Setting extends PlatformSetting {
   readonly bytesPerMs?: number
   /** The time for which the cluster has run before the first step. */
   readonly ageMs?: number
+  /** Whether each of the first pods opens the maps as soon as it is ready, while the fleet still forms. */
+  readonly opensEarly?: boolean
 }
 
 export type Level = string | number
@@ -22,6 +24,7 @@ export interface MapPlan {
   readonly w?: number
   readonly read?: string
   readonly write?: string
+  readonly phase2?: string
   readonly level?: Level | { readonly read?: Level; readonly write?: Level }
   readonly sloppy?: true
   readonly conflicts?: 'lww'

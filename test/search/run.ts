@@ -10,6 +10,7 @@ import { play, targetOf } from './events.ts'
 import { textOf, type Finding, type Operation, type Tenure } from './history.ts'
 import { KeyLaw, strengthOf, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
+import { EXPRESSIONS } from './levels.ts'
 import { Load } from './load.ts'
 import { historyFrom, judgeLock, judgeRegister } from './one.ts'
 import { isAmong, ORDERLY, SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
@@ -63,8 +64,10 @@ export class Run {
   async play(): Promise<void> {
     const site = this.#site
     const { pods, plan, controller } = site
-    if (!(await this.#until(() => controller.isDone, 120_000)))
-      return site.report({ kind: 'calm/start', what: 'the first pods do not become ready' })
+    const opening = plan.setting.opensEarly === true ? this.#openEarly() : undefined
+    const hasStarted = await this.#until(() => controller.isDone, 120_000)
+    clearInterval(opening)
+    if (!hasStarted) return site.report({ kind: 'calm/start', what: 'the first pods do not become ready' })
     if (plan.setting.hasClient === true) await this.#connect()
     await sleep(plan.setting.ageMs ?? 1_000)
     pods.timeline.length = 0
@@ -93,6 +96,18 @@ export class Run {
     await this.#checkStuck()
     await this.#checkUnattended()
     this.#judgeHistory()
+  }
+
+  /** Each pod reads as soon as it is ready, which creates the maps that name their options. */
+  #openEarly(): NodeJS.Timeout {
+    const opened = new Set<Pod>()
+    return setInterval(() => {
+      for (const pod of this.#open.filter((one) => one.readySinceMs < Infinity && !opened.has(one))) {
+        opened.add(pod)
+        for (const map of Object.keys(this.#site.plan.maps))
+          void this.calls.make(callerOf(pod), { kind: 'get', by: 0, map, keys: [`${map}8888`] })
+      }
+    }, WATCH_MS / 10)
   }
 
   get #open(): readonly Pod[] {
@@ -348,7 +363,9 @@ export class Run {
     const { plan, disturbances, hasBlindCluster } = this.#site
     const { hasIds, size } = plan.setting
     const isPinned =
-      hasIds === true || size !== undefined || Object.values(plan.maps).some(({ write }) => write?.includes(' '))
+      hasIds === true ||
+      size !== undefined ||
+      Object.values(plan.maps).some(({ write }) => String(write) in EXPRESSIONS)
     return disturbances.length === 0 && !hasBlindCluster && !this.#wasDeserted && !isPinned
   }
 

@@ -7,6 +7,7 @@
 import { presentIn } from '../../src/core/model/membership/layout.ts'
 import { partsOf, placementOf, type PreferenceList } from '../../src/core/model/membership/placement.ts'
 import { publicName } from '../../src/core/model/membership/places.ts'
+import { lostZonesIn } from '../../src/core/model/membership/zones.ts'
 import type { KeyspaceDefinition, Store } from '../../src/index.ts'
 import { zoneOf, type Pod } from './platform/pods.ts'
 import { textOf, type Exception, type Operation } from './history.ts'
@@ -28,8 +29,8 @@ type Health = 'up' | 'unsure' | 'down'
 export class ServedLaw {
   /** The calls that had to succeed or had to fail. */
   judged = 0
+  readonly definitions = new Map<string, KeyspaceDefinition>()
   readonly #site: Site
-  readonly #definitions = new Map<string, KeyspaceDefinition>()
   readonly #opened = new WeakMap<Store, Set<string>>()
   readonly #wasReady = new WeakSet<Store>()
   #world = ''
@@ -75,7 +76,7 @@ export class ServedLaw {
 
   /** Notes where the keys of the maps are placed. */
   learn(definitions: readonly KeyspaceDefinition[]): void {
-    for (const definition of definitions) this.#definitions.set(definition.name, definition)
+    for (const definition of definitions) this.definitions.set(definition.name, definition)
   }
 
   /** Returns the function to call when all keys of the call have ended, with the first error. */
@@ -183,7 +184,7 @@ export class ServedLaw {
   #expected(caller: Caller, operations: readonly Operation[], health: readonly Health[]): boolean | undefined {
     const { plan } = this.#site
     const { map: name, kind, level } = operations[0] as Operation
-    const [map, definition] = [plan.maps[name] as MapPlan, this.#definitions.get(name)]
+    const [map, definition] = [plan.maps[name] as MapPlan, this.definitions.get(name)]
     const isClosing = this.#pods.some(({ node, deleted }) => node === caller.store && deleted !== undefined)
     if (definition === undefined || isClosing) return undefined
     const { layout } = caller.store.memberChanges
@@ -215,6 +216,10 @@ export class ServedLaw {
       isApart &&
       sidesOf(map, { kind, level }).includes('read') &&
       mayMissReplacement(writesAll ? { ...map, write: 'all' } : map, { kind, level })
+    // A level keeps needing a zone that the fleet has dropped in silence (docs/guide/regions.md).
+    const needsLost = (side: 'read' | 'write'): boolean =>
+      /each-quorum|@/.test(String(namedLevel(map, { level }, side)))
+    if (lostZonesIn(layout).length > 0 && sidesOf(map, { kind, level }).some(needsLost)) return undefined
     if (metBy('up').every((met) => met === true)) return mayBeReplaced ? undefined : true
     // Fallback replicas and a leader act for a caller, and some calls end early if they find nothing.
     const mayDoWithLess =

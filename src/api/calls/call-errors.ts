@@ -57,9 +57,14 @@ export function errorOfCall(thrown: unknown, name: CallName): unknown {
 
 const SHARED_ERRORS = new WeakMap<QuorateError, () => void>()
 
-/** All calls that wait for a keyspace to open get the same error. The listener runs for each of them but the first. */
-export function onFurtherCall(error: QuorateError, listener: () => void): void {
-  SHARED_ERRORS.set(error, () => void SHARED_ERRORS.set(error, listener))
+/** All calls that wait for a keyspace to open get the same error. The listener runs once for each of them. */
+export function onEachCall(error: QuorateError, listener: () => void): void {
+  SHARED_ERRORS.set(error, listener)
+}
+
+/** A `getMany` has failed for its keys. That counts as one call. */
+export function failedAsOne(results: Iterable<unknown>): void {
+  for (const result of results) if (result instanceof QuorateError) return SHARED_ERRORS.get(result)?.()
 }
 
 function renamed(thrown: QuorateError, { method, keyspace, key }: CallName): QuorateError {

@@ -475,6 +475,27 @@ export class CpKeyspace<V = unknown> {
     return this.#order.track(key, READING_WRITE, written)
   }
 
+  /** @internal This keyspace, for a call that fails unless the check passes once the keyspace is open. Throws if it is, and does not. */
+  checking(check: (keyspace: Keyspace) => void): CpKeyspace<V> {
+    const config = this.#config
+    const opened = config.opened()
+    if (opened !== undefined) {
+      check(opened)
+      return this
+    }
+    const open = async (): Promise<Keyspace> => {
+      const keyspace = await config.open()
+      check(keyspace)
+      return keyspace
+    }
+    const checkedOpened = (): Keyspace | undefined => {
+      const keyspace = config.opened()
+      if (keyspace !== undefined) check(keyspace)
+      return keyspace
+    }
+    return new CpKeyspace({ ...config, open, opened: checkedOpened })
+  }
+
   #change<T>(
     { key, others, coding }: Computed<T>,
     change: RegisterChange,

@@ -9,6 +9,7 @@
 import type { CollectionsResult } from '../../core/ap/collection-survey.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
+import { proveInFleet } from '../../core/model/membership/grown-fleet.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import {
   definitionFingerprint,
@@ -45,7 +46,8 @@ export async function mayClaim({ coordinator, config, membership, present, offer
   const hasSameRecords = (['mode', 'n', 'conflicts', 'type'] as const).every((name) => offer[name] === present[name])
   if (!hasSameRecords || definitionFingerprint(present) in membership.layout.now.copies) return false
   try {
-    proveQuorums({ definition: firstStep(present, wantedFor(offer)) }, membership)
+    const prove = membership.layout.fleet === undefined ? proveQuorums : proveInFleet
+    prove({ definition: firstStep(present, wantedFor(offer)) }, membership)
     return await isUnused({ coordinator, config, present }, optionsIn(config))
   } catch (error) {
     if (error instanceof QuorateError) return false

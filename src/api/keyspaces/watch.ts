@@ -12,6 +12,7 @@ import type { WatchedRange } from '../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../core/watch/listeners.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 import { CallName, errorOfCall } from '../calls/call-errors.ts'
+import { isHonouredInReads } from '../calls/cp-levels.ts'
 import { atLevel, checked, levelIn, NOTHING, optionsOf, rangeOf, SCAN_PAGE } from '../calls/call-options.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { absenceOf, pageOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
@@ -155,7 +156,7 @@ class Watcher<Entry> implements Sink {
   #cursor: Cursor | undefined
   readonly #remembers: boolean
   #isChangesOnly: boolean
-  readonly #level: Level | undefined
+  #level: Level | undefined
   /** When a watcher fails that could not read its first value. */
   #givesUpAtMs = Infinity
   #feed!: Feed
@@ -276,8 +277,13 @@ class Watcher<Entry> implements Sink {
     const { config } = this.#source
     if (this.#isStopped) return
     this.#keyspace = await whenOpen(config, NOTHING, (keyspace) => Promise.resolve(keyspace))
-    if (this.#level !== undefined && this.#keyspace.definition.mode === 'cp')
-      throw invalid('a watcher of a CP keyspace takes no level: its reads are always linearizable')
+    if (this.#level !== undefined && this.#keyspace.definition.mode === 'cp') {
+      if (!isHonouredInReads(this.#level))
+        throw invalid(
+          'a watcher of a CP keyspace takes no level but one, quorum and all: its reads are always linearizable',
+        )
+      this.#level = undefined
+    }
     if (this.#cursor === undefined && !this.#isChangesOnly && !hasBegun)
       this.#givesUpAtMs = performance.now() + this.#keyspace.timeoutMs
     this.#join()

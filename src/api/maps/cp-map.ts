@@ -1,7 +1,7 @@
 /** A map over a CP keyspace. Register writes already replace the value, so this only unwraps the results. */
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import { errorOfKey, unrepeatable } from '../calls/call-errors.ts'
+import { errorOfKey, failedAsOne, unrepeatable } from '../calls/call-errors.ts'
 import {
   Allowance,
   CHANGE_FIELDS,
@@ -15,6 +15,7 @@ import {
   type TransactOptions,
 } from '../calls/call-options.ts'
 import type { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
+import { asCpRead, asCpWrite, checkMajority } from '../calls/cp-levels.ts'
 import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from './map.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
 import type { MapFound } from './watch-values.ts'
@@ -39,7 +40,17 @@ export class CpMap<V> implements MapBackend<V> {
     return map
   }
 
-  #reading(options: LookOptions | undefined): LookOptions | undefined {
+  /** The keyspace and the options for a write that may name a level. */
+  #writing<Options extends object | undefined>(given: Options): readonly [CpKeyspace<V>, Options] {
+    if (given === NOTHING) return [this.#keyspace, given]
+    return checked(() => {
+      const { options, isAtQuorum } = asCpWrite(given)
+      return [isAtQuorum ? this.#keyspace.checking(checkMajority) : this.#keyspace, options]
+    })
+  }
+
+  #reading(given: LookOptions | undefined): LookOptions | undefined {
+    const options = given && asCpRead(given, 'key')
     if (!this.#hasSession) return options
     if (options?.maxStaleMs === undefined)
       return options?.level === 'stale' ? { ...options, level: 'linearizable' } : options
@@ -57,13 +68,14 @@ export class CpMap<V> implements MapBackend<V> {
   }
 
   async write(key: string, value: V | undefined, options: MapSetOptions = NOTHING): Promise<Receipt> {
-    const change = options as ChangeOptions
-    const made = value === undefined ? this.#keyspace.delete(key, change) : this.#keyspace.put(key, value, change)
+    const [keyspace, change] = this.#writing(options)
+    const made = value === undefined ? keyspace.delete(key, change) : keyspace.put(key, value, change)
     return (await made).receipt
   }
 
   async update(key: string, change: MapChange<V>, options: MapSetOptions | undefined): Promise<V> {
-    return (await this.#keyspace.update(key, change, options)).value as V
+    const [keyspace, how] = this.#writing(options)
+    return (await keyspace.update(key, change, how)).value as V
   }
 
   /** @internal */
@@ -101,6 +113,7 @@ export class CpMap<V> implements MapBackend<V> {
 
   async getMany(keys: readonly string[], options: LookOptions | undefined): Promise<MapValues<V>> {
     const { results, errors } = await this.#keyspace.getMany(keys, this.#reading(options))
+    failedAsOne(errors.values())
     const values: [string, V][] = []
     for (const [key, { found, value }] of results) if (found) values.push([key, value as V])
     return guarded(
@@ -109,9 +122,10 @@ export class CpMap<V> implements MapBackend<V> {
   }
 
   async setMany(entries: Iterable<readonly [string, V]>, given: MapSetOptions = NOTHING): Promise<Many<Receipt>> {
-    const options = checked(() => optionsOf(given, CHANGE_FIELDS, 'a change'))
+    const [keyspace, unleveled] = this.#writing(given)
+    const options = checked(() => optionsOf(unleveled, CHANGE_FIELDS, 'a change'))
     const write = async (key: string, value: Uint8Array | null, how: ChangeOptions): Promise<Receipt> =>
-      (await this.#keyspace.write(key, value, how)).receipt
+      (await keyspace.write(key, value, how)).receipt
     const written = writeMany<Receipt>(entries, {
       config: this.#keyspace.source.config,
       options,
@@ -133,7 +147,7 @@ export class CpMap<V> implements MapBackend<V> {
   }
 
   async *pages(options: RangeOptions | undefined, wanted?: 'keys'): AsyncGenerator<Iterable<MapEntry<V>>> {
-    for await (const { key, entry } of this.#keyspace.list(wanted ?? 'entries', options))
+    for await (const { key, entry } of this.#keyspace.list(wanted ?? 'entries', asCpRead(options, 'scan')))
       yield [{ key, read: () => entry.value as V }]
   }
 }

@@ -9,7 +9,7 @@ import { RecentMap } from '../../core/base/recent-map.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
-import { grownFleet, withAbsentMembers } from '../../core/model/membership/grown-fleet.ts'
+import { grownFleet, proveInFleet, withAbsentMembers } from '../../core/model/membership/grown-fleet.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { fitsAllKeys, proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -77,6 +77,7 @@ export interface HandleParts {
   readonly gate: CallGate
   readonly isFleet: boolean
   readonly zone: string
+  readonly replica: { keyspaces(): readonly { readonly definition: KeyspaceDefinition }[] } | undefined
   readonly notices: { warn(text: string): void }
 }
 
@@ -461,29 +462,48 @@ export class KeyspaceHandles {
     try {
       return this.#provedRequest(name, options)
     } catch (error) {
-      // The keyspace may have got these quorums before members were lost, or left a pinned fleet. The first call finds that out.
-      const { lossIn = 0, fleet, now } = membership.layout
-      const hasVacancy = fleet?.isPinned === true && now.holders.length !== fleet.size
-      const earlier = lossIn > 0 || hasVacancy ? withAbsentMembers(options, membership) : undefined
+      const earlier = this.#mayHaveOutlived(name) ? withAbsentMembers(options, membership) : undefined
       if (earlier === undefined) throw error
-      return { name, ...splitOptions(name, options, earlier.cluster) }
+      return { name, ...splitOptions(name, options, earlier) }
     }
   }
 
+  /** Whether a keyspace may have got its quorums among other members. Its first call finds that out. */
+  #mayHaveOutlived(name: string): boolean {
+    const { membership, replica } = this.#parts
+    const { layout } = membership
+    const { lossIn = 0, fleet, now } = layout
+    if (lossIn > 0 || (fleet?.isPinned === true && now.holders.length !== fleet.size)) return true
+    const known = replica?.keyspaces().find(({ definition }) => definition.name === name)
+    return known !== undefined && !fitsAllKeys(known.definition, layout)
+  }
+
+  /** A client can reach a fleet by the address of one member too. */
+  get #isFleet(): boolean {
+    return this.#parts.isFleet || this.#parts.membership.layout.fleet !== undefined
+  }
+
   #provedRequest<V>(name: string, options: HandleOptions<V>): Request {
-    const { membership, isFleet } = this.#parts
-    const { cluster, awaitsMembers } = isFleet
-      ? grownFleet(options, membership)
-      : { cluster: membership, awaitsMembers: false }
+    const { membership } = this.#parts
+    const cluster = this.#isFleet ? grownFleet(options, membership) : membership
     const request = { name, ...splitOptions(name, options, cluster) }
-    if (awaitsMembers || this.#isProved(request)) return request
+    if (this.#isProved(request)) return request
     const { named, local } = request
     const strategy = named.read === undefined ? undefined : local.strategy
-    withSomeCopies(named, cluster, (counted) => {
-      const definition = definitionFor(name, counted, { cluster: membership, isFleet })
-      proveQuorums({ definition, strategy }, membership)
-    })
+    withSomeCopies(named, cluster, (counted) => this.#proved({ name, named: counted }, strategy))
     return request
+  }
+
+  /** The definition for a request. Throws if the cluster cannot have it. */
+  #proved({ name, named, offer }: Omit<Request, 'local'>, strategy: LocalOptions['strategy']): KeyspaceDefinition {
+    const { membership } = this.#parts
+    const isFleet = this.#isFleet
+    const { n, read, write } = named
+    const { members } = isFleet ? grownFleet({ n, read, write }, membership) : membership
+    const definition = offer ?? definitionFor(name, named, { cluster: { ...membership, members }, isFleet })
+    const prove = isFleet ? proveInFleet : proveQuorums
+    prove({ definition, strategy }, membership)
+    return definition
   }
 
   #isProved(request: Request): boolean {
@@ -634,12 +654,9 @@ export class KeyspaceHandles {
   }
 
   /** The definition to register among the present members, or the reason why there is none. */
-  #offerOf({ name, named, local, offer }: Request): KeyspaceDefinition | QuorateError {
-    const { membership, isFleet } = this.#parts
+  #offerOf(request: Request): KeyspaceDefinition | QuorateError {
     try {
-      const definition = offer ?? definitionFor(name, named, { cluster: membership, isFleet })
-      proveQuorums({ definition, strategy: local.strategy }, membership)
-      return definition
+      return this.#proved(request, request.local.strategy)
     } catch (error) {
       if (error instanceof QuorateError) return error
       throw error

@@ -17,7 +17,7 @@ import { stepOf } from '../../core/model/options/revision.ts'
 import { findMismatch } from '../../core/registry/mismatch.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import { queueMicrotask } from '../../runtime/system/timers.ts'
-import { onFurtherCall } from '../calls/call-errors.ts'
+import { onEachCall } from '../calls/call-errors.ts'
 import type { HandleLevels } from '../calls/handle-levels.ts'
 import type { Misfit } from '../status/store-monitor.ts'
 
@@ -51,6 +51,7 @@ interface Held<Request> {
    * received it again. `abandoned`: after either, it has asked for the keyspace with other options.
    */
   state: 'unchecked' | 'checked' | 'claims' | 'told' | 'refused' | 'abandoned'
+  refusedCalls: number
   /** Why it does not fit, by the last answer of the cluster. */
   mismatch: string | undefined
   /** True from before the process was first ready, until it has been ready with this handle checked. */
@@ -93,6 +94,7 @@ export class HeldHandles<Request extends Named> {
       request,
       namesOptions,
       state,
+      refusedCalls: 0,
       mismatch: undefined,
       isOfStart: this.#isStarting,
     }
@@ -131,8 +133,10 @@ export class HeldHandles<Request extends Named> {
   failed(request: Request, error: unknown): void {
     const held = this.#byName.get(request.name)?.get(this.#host.assertedBy(request))
     if (held === undefined || !(error instanceof QuorateError) || error.code !== 'QUORATE_KEYSPACE_MISMATCH') return
-    held.state = held.state === 'told' || held.state === 'refused' ? 'refused' : 'told'
-    onFurtherCall(error, () => void (held.state === 'told' && (held.state = 'refused')))
+    if (held.state !== 'refused') held.state = 'told'
+    onEachCall(error, () => {
+      if (++held.refusedCalls > 1 && held.state === 'told') held.state = 'refused'
+    })
     this.#note(held, error.message)
   }
 

@@ -194,6 +194,7 @@ export async function connect(
     logger,
     awaitsReturn: discovery?.awaitsReturn ?? false,
     hasDiscovered: discovery !== undefined,
+    guessesMembers: reported === undefined,
   }
   const wiring = new Wiring({ ...config, storage: undefined, onFatal: reportUncaught })
   const client = new Client(wiring)

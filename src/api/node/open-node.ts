@@ -31,6 +31,8 @@ interface HostSettings {
   readonly mode?: HostMode
   /** The layout and addresses, if members have already reported them. */
   readonly reported?: ReportedLayout | undefined
+  /** As in `WiringConfig`. */
+  readonly standsForFleet?: boolean
 }
 
 /** Opens a node that has an id, and connects it to its peers. */
@@ -111,11 +113,16 @@ export async function prepareNode(options: NodeOptions, faults?: LinkFaults, net
   return Node.over(await startHost(options, { faults, network, meets: false }))
 }
 
+/** As `prepareNode`, for a program whose maps may count on the members and zones of a larger fleet. */
+export async function prepareStandIn(options: NodeOptions): Promise<Node> {
+  return Node.over(await startHost(options, { meets: false, standsForFleet: true }))
+}
+
 async function startHost(
   options: NodeOptions,
   settings: HostSettings & { readonly faults?: LinkFaults | undefined; readonly meets: boolean },
 ): Promise<NodeHost> {
-  const { mode = { kind: 'named' }, reported, network, faults, meets } = settings
+  const { mode = { kind: 'named' }, reported, network, faults, meets, standsForFleet } = settings
   const limits = resolveCore(pickCore(options))
   assumedLayout(options)
   const clients = clientsOf(options)
@@ -125,7 +132,7 @@ async function startHost(
     const links = linkOptionsOf({ ...options, network, faults }, limits)
     const asking = queryIdentityOf(options, links)
     const known = await identityOf(options, { storage, limits, asking, slot: mode.slot, reported })
-    host = new NodeHost({ ...known, mode, options, links, limits, storage, clients })
+    host = new NodeHost({ ...known, mode, options, links, limits, storage, clients, standsForFleet })
     await host.start({ meets })
     return host
   } catch (error) {

@@ -2,10 +2,11 @@
 import type { Advice } from '../../core/advice/advice.ts'
 import { invalid } from '../../core/base/errors.ts'
 import type { LatencySamples } from '../../core/base/latency-samples.ts'
-import { shown } from '../../core/base/shape.ts'
+import { checkObject, shown } from '../../core/base/shape.ts'
 import { Voters } from '../../core/model/leases/group.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { inEffect, settledIn, wantedCopies } from '../../core/model/membership/placement.ts'
+import { grownFleet, proveInFleet } from '../../core/model/membership/grown-fleet.ts'
 import { proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import { alteredDefinition, type AlterOptions } from '../../core/model/options/alter-options.ts'
 import { withCopies } from '../../core/model/options/copies.ts'
@@ -238,9 +239,12 @@ export abstract class Store {
   }
 
   /** @internal Like `listKeyspaces`, but with `n` and the quorums as they were registered. */
-  async registeredKeyspaces(given: CallOptions = NOTHING): Promise<readonly KeyspaceDefinition[]> {
+  async registeredKeyspaces(
+    given: CallOptions = NOTHING,
+    { amongReachable = false } = {},
+  ): Promise<readonly KeyspaceDefinition[]> {
     const { signal, timeoutMs } = checked(() => optionsOf(given, CALL_FIELDS, 'a list of keyspaces'))
-    const call = { kind: 'enumerate', tag: new PassThrough<EnumerateResult>(), timeoutMs } as const
+    const call = { kind: 'enumerate', tag: new PassThrough<EnumerateResult>(), timeoutMs, amongReachable } as const
     const { definitions } = await start(this.#parts.gate, call, signal)
     return definitions
   }
@@ -348,7 +352,8 @@ export abstract class Store {
    * A change of `n` moves keys between replicas, and needs only majorities of the replicas to be reachable. Any other
    * change needs every replica. If a replica becomes unreachable half-way, reads and writes need both the old and the
    * new quorums. That lasts until the nodes finish the change by themselves, or you repeat the call. `timeoutMs`
-   * applies to each step.
+   * applies to each step. Keys move for as long as it takes, unless unreachable members hold the move up for that time, or by default for
+   * a minute.
    *
    * Throws `QUORATE_INVALID_OPTION` for an option that cannot be changed and for an unknown keyspace, `QUORATE_QUORUMS_DISJOINT`,
    * `QUORATE_UNAVAILABLE`, `QUORATE_TIMEOUT`, `QUORATE_FORBIDDEN`, `QUORATE_ABORTED`, `QUORATE_CLOSED`.
@@ -376,10 +381,15 @@ export abstract class Store {
     const before =
       present.leader === true ? this.#inEffect(present) : withCopies(present, wantedCopies(present, layout.now))
     const wanted = checked(() => {
-      const definition = alteredDefinition(before, options, membership, { isFleet })
+      checkObject(options, 'the argument with the new options')
+      const { members } = isFleet
+        ? grownFleet({ ...options, n: options.n ?? before.n } as KeyspaceOptions, membership)
+        : membership
+      const definition = alteredDefinition(before, options, { ...membership, members }, { isFleet })
       // The keys stay on the same members, which may differ from those of a new keyspace with these options.
       const now = { ...layout.now, copies: { [definitionFingerprint(present)]: definition.n } }
-      proveQuorums({ definition: firstStep(present, definition) }, settledIn(layout, now))
+      const prove = isFleet ? proveInFleet : proveQuorums
+      prove({ definition: firstStep(present, definition) }, settledIn(layout, now))
       return definition
     })
     const moves = wanted.n !== before.n

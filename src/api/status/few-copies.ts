@@ -1,5 +1,5 @@
 /** Warns of keyspaces with fewer copies than the cluster could keep: one failure can make them unavailable, or lose writes. */
-import type { ClusterLayout } from '../../core/model/membership/layout.ts'
+import type { ClusterLayout, Member } from '../../core/model/membership/layout.ts'
 import {
   definitionFingerprint,
   wasNamed,
@@ -11,7 +11,12 @@ import { debtsIn, keyspacesOf, whyUnreadable } from '../../core/model/membership
 import { setOf } from '../../core/model/membership/member-set.ts'
 import { indexOf } from '../../core/model/membership/membership.ts'
 import { partsOf, placementOf, positionsOf, wantedCopies } from '../../core/model/membership/placement.ts'
-import { fitsAllKeys } from '../../core/model/membership/prove-quorums.ts'
+import { fitsAllKeys, grownCopies } from '../../core/model/membership/prove-quorums.ts'
+import { publicName } from '../../core/model/membership/places.ts'
+import { awaitedForZones, misplacedIn, zonesOfHolders } from '../../core/model/membership/zones.ts'
+import { replicasIn, zonesIn } from '../../core/model/quorum/quorum-text.ts'
+import { PREVIOUS_RELEASE } from '../../core/protocol/features.ts'
+import { findRoleProblem, rezonedRoles } from '../../core/reconfiguration/roles.ts'
 import { quorumsOn } from '../../core/recovery/recovery-quorum.ts'
 
 /** One warning for each such keyspace. The definitions have the `n` that is in effect. */
@@ -45,6 +50,7 @@ export function memberWarnings(
     ...owedWrites(layout, definitions),
     ...pinnedSize(layout, definitions),
     ...unfitQuorums(layout, definitions),
+    ...pendingZones(layout, definitions),
     ...(fleet?.claim === undefined ? [] : [RIVAL_WARNING]),
   ]
 }
@@ -92,6 +98,11 @@ function unfitQuorums(layout: ClusterLayout, definitions: readonly KeyspaceDefin
   const warnings = definitions.flatMap((definition) => {
     if (fitsAllKeys(definition, layout)) return []
     const { name, leader } = definition
+    if (layout.fleet !== undefined || layout.lossIn === undefined) {
+      const missing = missingFor(definition, layout)
+      const n = grownCopies(definition, layout)
+      if (missing.length > 0 || layout.now.holders.length < n) return [unfitYet({ name, n }, missing)]
+    }
     const remedy =
       leader === true
         ? 'create a new CP keyspace, and fill it with quorate export and quorate import'
@@ -101,6 +112,34 @@ function unfitQuorums(layout: ClusterLayout, definitions: readonly KeyspaceDefin
     ]
   })
   return [...new Set(warnings)]
+}
+
+/** The zones and replicas that the quorums of a keyspace name, and that hold no keys. */
+function missingFor({ read, write }: KeyspaceDefinition, layout: ClusterLayout): readonly string[] {
+  const names = new Set(layout.now.holders.map((holder) => publicName(layout.members[holder] as Member)))
+  const zones = zonesIn(read, write).filter((zone) => !zonesOfHolders(layout).includes(zone))
+  const replicas = [...new Set([read, write].flatMap(replicasIn))].filter((name) => !names.has(name))
+  return [...zones.map((zone) => `zone ${zone}`), ...replicas.map((name) => `replica ${name}`)]
+}
+
+function unfitYet({ name, n }: Pick<KeyspaceDefinition, 'name' | 'n'>, missing: readonly string[]): string {
+  const why =
+    missing.length === 0 ? `are meant for ${n} replicas` : `name ${missing.join(', ')}, which the cluster lacks`
+  return `keyspace ${name}: its quorums ${why}, so its calls need all replicas. Start those processes, or change the quorums with quorate alter ${name}`
+}
+
+function pendingZones(layout: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {
+  const misplaced = misplacedIn(layout)
+  if (misplaced.length === 0) return []
+  const awaited = awaitedForZones(layout)
+  const facts = { definitions, reached: setOf(layout.now.holders) }
+  const next = layout.next === undefined ? rezonedRoles(layout, facts) : undefined
+  const why =
+    awaited.length > 0
+      ? `zones count once every member has one. Give a zone to ${namesOf(layout, awaited)}`
+      : ((next && findRoleProblem(layout, next, facts)) ??
+        `keys move once all members serve, and no process runs release ${PREVIOUS_RELEASE}`)
+  return [`the copies are not yet placed by the new zones of ${namesOf(layout, misplaced)}: ${why}`]
 }
 
 function listOf(definitions: readonly KeyspaceDefinition[]): string {

@@ -9,7 +9,11 @@ import {
 } from '../../core/model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
-import { dependsOnOwnZone, type Level } from '../../core/model/quorum/level.ts'
+import { fitsList, layoutOf } from '../../core/model/membership/prove-quorums.ts'
+import { lostZonesIn, remedyForLost, zonesOfHolders } from '../../core/model/membership/zones.ts'
+import { dependsOnOwnZone, type Layout, type Level } from '../../core/model/quorum/level.ts'
+import { quorumOf, zonesIn } from '../../core/model/quorum/quorum-text.ts'
+import { firstPositions } from '../../core/model/quorum/quorum.ts'
 
 /** How one process uses a keyspace. */
 export interface KeyspaceUse {
@@ -28,8 +32,9 @@ export function placementWarnings(
   const problems = [...levels].flatMap((level) => [
     findCallerWithoutCopies(level, layout, use),
     findThinZone(level, definition, layout),
+    findLostZone(level, definition, layout),
   ])
-  return [findMissingCopies(definition, layout), ...problems].flatMap((problem) =>
+  return [findMissingCopies(definition, layout), findSingleDisk(definition, layout), ...problems].flatMap((problem) =>
     problem === undefined ? [] : [`keyspace ${definition.name} ${problem}`],
   )
 }
@@ -46,6 +51,25 @@ function findMissingCopies(definition: KeyspaceDefinition, layout: ClusterLayout
   return `has n = ${wanted}, and keeps ${copiesText(n)} of each key on these members, with the quorums ${read} and ${write}: ${remedy}`
 }
 
+/** Finds a write quorum that one disk meets only because its zone has no further copy of the key. */
+function findSingleDisk(definition: KeyspaceDefinition, layout: ClusterLayout): string | undefined {
+  const { name, write, leader } = definition
+  const members = zonesOfHolders(layout)
+  if (!write.includes('@') || leader === true || findThinZone(write, definition, layout) !== undefined) return undefined
+  const isAlone = (here: Layout, at: number): boolean => fitsList(write, here) && quorumOf(write, here).met(1 << at)
+  const zones = [...new Set(members)]
+  const full = zones.flatMap((zone) => Array.from({ length: USUAL_COPIES }, () => zone))
+  const grown = { replicas: full.map((_, at) => `copy-${at}`), zones: full, zone: '' }
+  const thin = placementOf(definition, settledIn(layout, layout.now)).distinct.flatMap((list) =>
+    list.zones.filter((zone, at) => isAlone(layoutOf(list, layout, ''), at) && !isAlone(grown, full.indexOf(zone))),
+  )
+  if (thin.length === 0 || members.length < USUAL_COPIES) return undefined
+  const remedy = zones.every((zone) => countIn(members, zone) >= USUAL_COPIES)
+    ? `raise n with quorate alter ${name} --n ${full.length}`
+    : `run ${USUAL_COPIES} replicas in each zone with n = ${full.length}`
+  return `acknowledges writes at ${write} that are on one disk in zone ${JSON.stringify(thin[0])}: ${remedy}`
+}
+
 function findCallerWithoutCopies(level: string, layout: ClusterLayout, { zone }: KeyspaceUse): string | undefined {
   const zones = zonesOfHolders(layout)
   if (!dependsOnOwnZone(level) || zone === undefined || zones.includes(zone) || zones.length < USUAL_COPIES)
@@ -58,11 +82,13 @@ function findCallerWithoutCopies(level: string, layout: ClusterLayout, { zone }:
 function findThinZone(level: string, definition: KeyspaceDefinition, layout: ClusterLayout): string | undefined {
   const members = zonesOfHolders(layout)
   const zones = [...new Set(members)]
-  const needed = zones.filter(
-    (zone) => dependsOnOwnZone(level) || level === 'each-quorum' || level === `majority of @${zone}`,
-  )
-  if (needed.length === 0 || zones.length === 1 || members.length < USUAL_COPIES) return undefined
+  const isOfEach = dependsOnOwnZone(level) || level === 'each-quorum'
+  if ((!isOfEach && !level.includes('@')) || zones.length === 1 || members.length < USUAL_COPIES) return undefined
+  // A derived side adds nothing to the warning about the one that was given.
+  if (level.startsWith('dual of')) return undefined
   const lists = placementOf(definition, settledIn(layout, layout.now)).distinct
+  const needed = isOfEach ? zones : fragileZones(level, lists, layout)
+  if (needed.length === 0) return undefined
   const fewestIn = (zone: string): number => Math.min(...lists.map((list) => countIn(list.zones, zone)))
   const thin = needed.reduce((worst, zone) => (fewestIn(zone) < fewestIn(worst) ? zone : worst))
   const enough = level === 'local-one' ? 2 : USUAL_COPIES
@@ -79,8 +105,21 @@ function findThinZone(level: string, definition: KeyspaceDefinition, layout: Clu
   return `survives no failure in zone ${JSON.stringify(thin)} at ${level}, since some keys have ${copiesText(fewestIn(thin))} there: ${advice}`
 }
 
-function zonesOfHolders({ now, members }: ClusterLayout): readonly string[] {
-  return now.holders.map((holder) => members[holder]?.zone ?? '')
+/** The zones of an expression in which the quorum of some key rests on its only copy there, or needs each of its two. */
+function fragileZones(level: string, lists: readonly PreferenceList[], layout: ClusterLayout): readonly string[] {
+  return zonesIn(level).filter((zone) =>
+    lists.some((list) => {
+      const [here, copies] = [layoutOf(list, layout, ''), countIn(list.zones, zone)]
+      if (copies >= USUAL_COPIES || !fitsList(level, here)) return false
+      return !quorumOf(level, here).met(firstPositions(list.zones.length) & ~(1 << list.zones.indexOf(zone)))
+    }),
+  )
+}
+
+function findLostZone(level: string, definition: KeyspaceDefinition, layout: ClusterLayout): string | undefined {
+  const isEach = level === 'each-quorum' && level !== definition.read && level !== definition.write
+  const zone = lostZonesIn(layout).find((lost) => isEach || zonesIn(level).includes(lost))
+  return zone && `is used at ${level}, and zone ${JSON.stringify(zone)} has fallen silent: ${remedyForLost(zone)}`
 }
 
 function countIn(zones: PreferenceList['zones'], zone: string): number {

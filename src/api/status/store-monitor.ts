@@ -13,6 +13,7 @@ import {
   type KeyspaceDefinition,
 } from '../../core/model/options/keyspace-definition.ts'
 import { USUAL_COPIES } from '../../core/model/options/quorum-options.ts'
+import { areHonoured } from '../calls/cp-levels.ts'
 import { handleOptionsText } from '../../core/model/options/ways-to-tune.ts'
 import type { Levels } from '../../core/model/quorum/level.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
@@ -237,7 +238,7 @@ export class StoreMonitor {
       this.#handles.warnOnce(name, `calls through a handle of this program are refused: ${message}`)
       return { code: 'keyspace-mismatch', message, stopsStart }
     }
-    if (mode === 'cp' && !levels.areSeparate) return undefined
+    if (mode === 'cp' && (!levels.areSeparate || areHonoured(levels))) return undefined
     if (served.length === 0)
       return misfit(
         `keyspace ${name}, with mode ${mode} and n ${n}, has no such levels as ${handleOptionsText(levels)}`,

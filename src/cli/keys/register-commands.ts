@@ -1,4 +1,5 @@
 /** `quorate get`, `put`, `delete` and `scan` for a keyspace of registers. */
+import { asCpRead, asCpWrite, checkMajority } from '../../api/calls/cp-levels.ts'
 import type { ChangeOptions } from '../../api/calls/call-options.ts'
 import type { CpKeyspace } from '../../api/keyspaces/cp-keyspace.ts'
 import type { Changed } from '../../api/keyspaces/register.ts'
@@ -18,9 +19,11 @@ export const REVISION_OPTION: Option = {
 
 export async function getRegister(keyspace: CpKeyspace, input: Input, output: Output): Promise<void> {
   const key = input.positional(1)
-  const level = input.text('level') ?? 'linearizable'
+  const { level = 'linearizable' } = asCpRead({ level: input.text('level'), ...boundOf(input) }, 'key')
   if (level !== 'linearizable' && level !== 'stale') {
-    throw invalid(`--level is ${shown(level)}: registers are read linearizable, the default, or stale`)
+    throw invalid(
+      `--level is ${shown(level)}: registers are read linearizable, the default, stale, or at one, quorum or all`,
+    )
   }
   const register = await keyspace.get(key, { level, ...boundOf(input) })
   if (!register.found) throw new Failed(`not found: key ${shown(key)} in keyspace ${keyspace.name}.`, register)
@@ -30,11 +33,11 @@ export async function getRegister(keyspace: CpKeyspace, input: Input, output: Ou
 }
 
 export async function putRegister(keyspace: CpKeyspace, value: unknown, input: Input, output: Output): Promise<void> {
-  printChanged(await keyspace.put(input.positional(1), value, changeOptions(input)), output)
+  printChanged(await atLevel(keyspace, input).put(input.positional(1), value, changeOptions(input)), output)
 }
 
 export async function deleteRegister(keyspace: CpKeyspace, input: Input, output: Output): Promise<void> {
-  printChanged(await keyspace.delete(input.positional(1), changeOptions(input)), output)
+  printChanged(await atLevel(keyspace, input).delete(input.positional(1), changeOptions(input)), output)
 }
 
 export async function scanRegisters(keyspace: CpKeyspace, input: Input, output: Output): Promise<void> {
@@ -84,10 +87,13 @@ export function boundOf(input: Input): { readonly maxStaleMs?: number } {
   return maxStaleMs === undefined ? {} : { maxStaleMs }
 }
 
+/** Throws unless the keyspace honours the level of the command. */
+function atLevel(keyspace: CpKeyspace, input: Input): CpKeyspace {
+  return asCpWrite({ level: input.text('level') }).isAtQuorum ? keyspace.checking(checkMajority) : keyspace
+}
+
 function changeOptions(input: Input): ChangeOptions {
-  for (const option of ['level', 'context']) {
-    if (input.text(option) !== undefined) throw invalid(`--${option} is not for registers: use --if-revision`)
-  }
+  if (input.text('context') !== undefined) throw invalid('--context is not for registers: use --if-revision')
   const ifRevision = input.number('if-revision', { min: 0, max: Number.MAX_SAFE_INTEGER })
   return { ...ttlOf(input), ...withoutUndefined({ ifRevision, operation: input.text('operation') }) }
 }

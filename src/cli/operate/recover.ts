@@ -32,11 +32,13 @@ export const recoverCommand: Command = {
   },
   notes: `Without FILE, the running members remove all members that cannot be reached, and resume service. Writes that only the lost
 members had are gone, and the command lists the keyspaces that may be affected. Make sure that the lost members have stopped, and
-do not start them with their data again. The command waits until any lease that they granted has ended. That takes the
+do not start them with their data again. The command first names the keyspaces that they would go on writing if they were only cut
+off. The command waits until any lease that they granted has ended. That takes the
 --lease-ms-max of quorate serve, which is a minute by default.
 If a majority of the members is still running, try quorate members --set first, which loses no writes.
 
 If --confirm has a name such as former-c, which quorate status prints, only the writes of that replaced member are given up.
+A name such as zone-eu gives up a zone that has fallen silent, so that calls at each-quorum no longer need it.
 
 With FILE, the command writes a backup from the data directories of stopped replicas, and leaves those directories unchanged.
 Load the backup into a new cluster with quorate restore. Give the new cluster a different --cluster-id, and do not start the old

@@ -24,8 +24,8 @@ export const benchCommand: Command = {
     port: { value: 'N', help: 'port of a quorate start on this machine' },
   },
   notes: `Parts: answer (R against W in virtual time), matrix (presets, networks, faults and workloads in virtual time) and real
-(replica processes on this machine) run by default. headline prints one table of seven settings within seconds, and
-prediction compares predicted freshness with measured freshness.
+(replica processes on this machine) run by default. headline prints README's two tables within seconds, also for your own
+--round-trips and --read-percent, and prediction compares predicted freshness with measured freshness.
 If you give any of the flags from --n to --duration above, only the part answer runs, with every combination of the values.
 Add --only real to run those combinations on real processes.
 --discover, --replica or --port measure a running cluster instead, from clients, in keyspaces that the command creates and drops.
@@ -35,6 +35,7 @@ Lists are separated by commas, and the word all selects all NAMES. The command e
 or if a run could not be completed.`,
   examples: [
     'quorate bench --only headline',
+    'quorate bench --only headline --round-trips 12,70,75 --read-percent 90',
     'quorate bench --n 3 --r 1,2,3 --w 1,2,3',
     'quorate bench --r 1,2 --w 1,2 --caller node,client',
     "quorate bench --write '2 of (a, b, c) or 1 of (d, e)'",

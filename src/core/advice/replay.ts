@@ -9,6 +9,7 @@
  * Staleness is that of the benchmark's judge: a read is stale if it returns a value that an acknowledged write had replaced before
  * the read began.
  */
+import { NEAR_MS } from '../peers/peers.ts'
 import type { Random } from '../base/random.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
@@ -220,7 +221,7 @@ export class KeyReplay {
     })
   }
 
-  /** Only the nearest replica sends its record at first, so the others are asked again if their digests differ. */
+  /** Near replicas send only a digest at first, and are asked again if it differs. Samples have no sizes, so values count as small. */
   #gather(request: Timed, by: Reading, done: (result: Version, endMs: number) => void): void {
     const { asked } = by
     const answeredAtMs = request.atMs + slowestOf(asked)
@@ -230,9 +231,10 @@ export class KeyReplay {
       const [nearest] = found.values()
       const differing = asked.filter((one) => found.get(one) !== nearest)
       if (differing.length === 0) return done(nearest as Version, answeredAtMs)
-      const fetchedAtMs = answeredAtMs + slowestOf(differing)
+      const fetched = differing.filter(({ roundTripMs }) => roundTripMs < NEAR_MS)
+      const fetchedAtMs = answeredAtMs + slowestOf(fetched)
       this.#later(fetchedAtMs, () => {
-        for (const one of differing) found.set(one, this.#highestAt(one.position, request, answeredAtMs + one.wayMs))
+        for (const one of fetched) found.set(one, this.#highestAt(one.position, request, answeredAtMs + one.wayMs))
         const result = [...found.values()].reduce((one, other) => (other.rank > one.rank ? other : one))
         const behind = asked.filter((one) => found.get(one) !== result)
         done(result, fetchedAtMs + this.#repair({ call: request.call, atMs: fetchedAtMs }, by, result, behind))

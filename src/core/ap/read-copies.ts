@@ -46,9 +46,9 @@ export class ReadCopies {
     return this.#stale
   }
 
-  /** The positions whose state is known, from their record or from a digest that equals the merged one. */
+  /** The positions whose state is known, from their record, or from a digest that equals that of a known record. */
   get known(): number {
-    return this.#full | this.#current
+    return this.#full | this.#current | this.#stale
   }
 
   /** The positions whose record `leaveOutMerged` has excluded. */
@@ -97,8 +97,13 @@ export class ReadCopies {
     for (let position = 0; position < this.#digests.length; position++) {
       const bit = answered & (1 << position)
       if (this.#digests[position] === this.#mergedDigest) this.#current |= bit
-      else this.#stale |= bit & this.#full
+      else if (bit & this.#full || (bit !== 0 && this.#isMergedAlready(position))) this.#stale |= bit
     }
+  }
+
+  /** Whether another replica has sent the record of which this one has sent the digest. */
+  #isMergedAlready(position: number): boolean {
+    return this.#digests.some((digest, other) => this.#full & (1 << other) && digest === this.#digests[position])
   }
 
   isMerged(digest: number): boolean {

@@ -41,6 +41,11 @@ export class PendingGet implements Pending, GetResult {
     this.startedAtMs = queued?.startedAtMs ?? now.monoMs
     this.deadlineMs = queued?.deadlineMs ?? now.monoMs + timeoutOfRead(call)
   }
+
+  /** As in `Read`. */
+  get held(): number {
+    return this.answered === 0 ? ABSENT : (this.digest = digestIn(this))
+  }
 }
 
 export class GetBatch extends Batch<PendingGet> {
@@ -62,11 +67,15 @@ export class GetBatch extends Batch<PendingGet> {
 
   override send(now: Now, step: Step): void {
     const { id, calls: entries, route } = this
-    const { local, roundTrips } = this.host.peers
+    const { peers } = this.host
+    const { local, roundTrips } = peers
     const keyspace = route.keyspace.fingerprint
     route.replicas.forEach((to, index) => {
       if (to === local && !this.#asksLocal) roundTrips.answered({ kind: 'read-answers', id }, to, now.monoMs)
-      else step.send(to, { kind: 'read-many', id, round: 0, keyspace, digest: index > 0, entries })
+      else {
+        const hasHeld = index > 0 && peers.takesHeld(to)
+        step.send(to, { kind: 'read-many', id, round: 0, keyspace, digest: index > 0, hasHeld, entries })
+      }
     })
     this.asked(entries, 0, now, step)
   }

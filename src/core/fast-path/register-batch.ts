@@ -5,6 +5,7 @@
 import { compareBallots, higherBallot, isSameBallot, NO_BALLOT } from '../base/ballot.ts'
 import type { RecoveryEpochs } from '../model/membership/recovery-epochs.ts'
 import { isExpired, UNWRITTEN, visibleRevision } from '../model/paxos/register-state.ts'
+import { ABSENT, digestOf } from '../model/records/merge.ts'
 import type { RegisterState } from '../model/records/record.ts'
 import type { ReadRegisterOk } from '../protocol/message.ts'
 import type { Now, Step } from '../protocol/step.ts'
@@ -68,7 +69,15 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
   override send(now: Now, step: Step): void {
     const keyspace = this.route.keyspace.fingerprint
     const recoveryEpochs = this.#recoveryEpochs
+    const { peers, readLocal } = this.host
+    const isNearestLocal = this.route.replicas[0] === peers.local
+    let held: readonly number[] | undefined
     this.route.replicas.forEach((to, replica) => {
+      const isFar = replica > 0 && peers.takesHeld(to)
+      if (isFar)
+        held ??= this.calls.map(({ key }) =>
+          isNearestLocal ? digestOf(readLocal(keyspace, key, now) ?? undefined) : ABSENT,
+        )
       this.calls.forEach(({ key }, index) => {
         step.send(to, {
           kind: 'read-register',
@@ -78,6 +87,7 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
           key,
           recoveryEpochs,
           digest: replica > 0,
+          held: isFar ? held?.[index] : undefined,
         })
       })
     })

@@ -8,6 +8,7 @@ import { FLOOR_GAP } from '../elections/vote-recovery.ts'
 import type { FleetState } from '../model/membership/fleet-state.ts'
 import { hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { setOf } from '../model/membership/member-set.ts'
+import { inZone } from '../model/membership/zones.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { Now } from '../protocol/step.ts'
 import type { Outcome, RequestFacts } from '../reconfiguration/change-requests.ts'
@@ -222,7 +223,7 @@ export class FleetSteward implements Steward {
     const layout = this.#layout
     const { index } = this.#config
     const before = layout.members[index] as Member
-    const [own, fleet] = [this.#own(before), this.#fleet()]
+    const [own, fleet] = [this.#own(inZone(this.#inputs.presence().zone, index, layout)), this.#fleet()]
     if (sameFields(own, before) && fleet === layout.fleet) return layout
     const isBack = before.isLeaving === true && own.isLeaving !== true
     const target = isBack ? [...layout.target, own.id] : layout.target
@@ -232,11 +233,10 @@ export class FleetSteward implements Steward {
   #own(before: Member): Member {
     const { index, standing, options } = this.#config
     const layout = this.#layout
-    const { zone, isStopping, lingers = false } = this.#inputs.presence()
+    const { isStopping, lingers = false } = this.#inputs.presence()
     return ownMember(before, {
       layout,
       index,
-      zone,
       isStopping,
       lingers,
       isWhole: standing.state === 'voting',
@@ -365,7 +365,7 @@ function isAtRest(layout: ClusterLayout): boolean {
 }
 
 function sameFields(one: Member, other: Member): boolean {
-  return (['zone', 'intent', 'lingers', 'sync', 'isMissed', 'isUnfit', 'isLeaving'] as const).every(
+  return (['zone', 'wantedZone', 'intent', 'lingers', 'sync', 'isMissed', 'isUnfit', 'isLeaving'] as const).every(
     (field) => one[field] === other[field],
   )
 }

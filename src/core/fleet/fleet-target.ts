@@ -7,6 +7,7 @@ import { isIn } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { hasOnlyCopy } from '../model/membership/placement.ts'
 import { placesIn, publicName } from '../model/membership/places.ts'
+import { fitsAllKeys } from '../model/membership/prove-quorums.ts'
 import { setTarget, type Outcome, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
 import { ELASTIC } from './elastic-target.ts'
 import { FIXED_SIZE } from './fixed-size-target.ts'
@@ -68,7 +69,7 @@ function withMissed(roster: Roster, holders: readonly number[]): ClusterLayout {
 
 /**
  * Quorums that name replicas fit no other holders, so a fleet with such a keyspace acts as if it had a `size`. A fleet of one or
- * two may still be starting, and grows for as long as it can. Returns the same layout object if nothing has to change.
+ * two may still be starting, and grows for as long as it can. So does one that lacks a named replica. Returns the same layout object if nothing has to change.
  */
 export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): ClusterLayout {
   const { fleet, now, next, members } = layout
@@ -86,7 +87,8 @@ export function withPinnedSize(layout: ClusterLayout, facts: RequestFacts): Clus
     findRoleProblem(layout, rolesFor(layout, holders, facts), { ...facts, definitions }) === undefined
   const staying = presentIn(layout).filter((at) => members[at]?.intent === undefined && members[at]?.isLeaving !== true)
   if (awaitsHandover(layout, staying, facts) && !fits(staying)) return pinned
-  const isStarting = now.holders.length < USUAL_COPIES || !hasReachedTarget(layout)
+  const awaited = definitions.filter((definition) => !fitsAllKeys(definition, layout)).map(({ n }) => n)
+  const isStarting = now.holders.length < Math.max(USUAL_COPIES, ...awaited) || !hasReachedTarget(layout)
   const grown = presentIn(layout).filter((at) => now.holders.includes(at) || staying.includes(at))
   return next !== undefined || (isStarting && fits(grown)) ? layout : pinned
 }

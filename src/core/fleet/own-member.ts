@@ -1,11 +1,9 @@
 /** The entry that a process wants for its own member in the next layout: whether it stops, and whether it is fit to hold keys. */
-import { hasRole, type ClusterLayout, type Member } from '../model/membership/layout.ts'
+import type { ClusterLayout, Member } from '../model/membership/layout.ts'
 
 export interface OwnFacts {
   readonly layout: ClusterLayout
   readonly index: number
-  /** The zone of the process; empty if it names none. */
-  readonly zone: string
   readonly isStopping: boolean
   /** Whether it stops, and has the time to see whether the others stop too. */
   readonly lingers: boolean
@@ -34,7 +32,7 @@ function stageOf({ intent }: Member, { isStopping, isWhole }: OwnFacts): Stage {
 }
 
 export function ownMember(before: Member, facts: OwnFacts): Member {
-  const { layout, index, zone } = facts
+  const { layout, index } = facts
   const { intent, isUnfit: _, lingers, isLeaving, isMissed, sync: _synced, ...lasting } = before
   const member: { -readonly [Field in keyof Member]: Member[Field] } = lasting
   const stage = stageOf(before, facts)
@@ -49,12 +47,7 @@ export function ownMember(before: Member, facts: OwnFacts): Member {
   // A move that has begun without this member ends without it.
   if (isMissed === true && (leaves || layout.jointSince !== undefined)) member.isMissed = true
 
-  // The zone of a holder decides where keys are, so it has to give them away first.
-  const isMisplaced = zone !== '' && zone !== before.zone
-  const mayMove = !hasRole(layout, index) || (layout.next === undefined && layout.now.holders.length === 1)
-  if (isMisplaced && mayMove) member.zone = zone
-  if (facts.wasFull || (isMisplaced && !mayMove)) member.isUnfit = true
-
+  if (facts.wasFull) member.isUnfit = true
   if (leaves) member.isLeaving = true
   if (stage === 'stops' || stage === 'returns') member.intent = intent ?? 'stops'
   return member

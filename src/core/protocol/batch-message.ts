@@ -5,7 +5,7 @@
  * succeeds or fails independently. A replica may answer each separately, or consecutive ones together: reads with
  * `read-answers`, writes with a `written` that has a count.
  */
-import type { BatchEntry, BatchRequest, Assign, AssignMany, Read, Write, WriteMany } from './message.ts'
+import type { BatchEntry, BatchRequest, Assign, AssignMany, Read, ReadMany, Write, WriteMany } from './message.ts'
 
 export const BATCH_KEYS_MAX = 128
 
@@ -19,7 +19,10 @@ export function requestAt(batch: BatchRequest, entry: BatchEntry, index: number)
   const { round, keyspace } = batch
   const { key } = entry
   const id = batch.id + index
-  if (batch.kind === 'read-many') return { kind: 'read', id, round, keyspace, key, digest: batch.digest }
+  if (batch.kind === 'read-many') {
+    const held = batch.hasHeld === true ? (entry as ReadMany['entries'][number]).held : undefined
+    return { kind: 'read', id, round, keyspace, key, digest: batch.digest, held }
+  }
   if (batch.kind === 'write-many') {
     const { asOf, asksBeside } = batch
     const { record } = entry as WriteMany['entries'][number]

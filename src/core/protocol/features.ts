@@ -21,6 +21,8 @@ export const REVISION_MIN: number = REVISIONS[PREVIOUS_RELEASE]
 /** The first release of each capability. */
 const CAPABILITIES = {
   revocations: '0.8.0',
+  'zone-moves': '0.8.0',
+  'held-digests': '0.8.0',
 } as const
 
 export type Capability = keyof typeof CAPABILITIES

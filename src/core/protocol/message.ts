@@ -40,6 +40,8 @@ export interface Read extends Numbered {
   readonly key: string
   /** Whether the answer can omit the record. */
   readonly digest: boolean
+  /** With `digest`: that of the copy which the reader has, or `ABSENT`. A small record with another one is sent all the same. */
+  readonly held?: number | undefined
 }
 
 /**
@@ -160,7 +162,9 @@ interface BatchHead extends Numbered {
 export interface ReadMany extends BatchHead {
   readonly kind: 'read-many'
   readonly digest: boolean
-  readonly entries: readonly Pick<Read, 'key'>[]
+  /** Whether `held` of the entries counts. */
+  readonly hasHeld?: boolean | undefined
+  readonly entries: readonly Pick<Read, 'key' | 'held'>[]
 }
 
 /** First attempts only. */
@@ -438,6 +442,8 @@ export interface ReadRegister extends Numbered, Witnessed {
   readonly key: string
   /** Whether the answer can omit the state. */
   readonly digest: boolean
+  /** As in `Read`. */
+  readonly held?: number | undefined
 }
 
 /** Both ballots, and the state unless only the ballots were requested. */

@@ -13,8 +13,9 @@ import {
 import { namedAfterMove, publicName } from '../model/membership/places.ts'
 import { proveQuorums } from '../model/membership/prove-quorums.ts'
 import { voterCount } from '../model/membership/voters.ts'
+import { wantedZones, withZonesOf } from '../model/membership/zones.ts'
 import { isCount } from '../model/options/copies.ts'
-import { definitionFingerprint, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
+import { definitionFingerprint, wasNamed, type KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { isWide, USUAL_COPIES, WIDE_COPIES_MAX } from '../model/options/quorum-options.ts'
 import { isFixed, replicasIn } from '../model/quorum/quorum-text.ts'
 import { POSITIONS_MAX } from '../model/quorum/quorum.ts'
@@ -32,6 +33,14 @@ export function rolesFor(layout: ClusterLayout, holders: readonly number[], fact
   const isSame = setOf(holders) === setOf(now.holders)
   const copies = { ...now.copies, ...raisedCopies(layout, holders, facts), ...layout.copies }
   return { holders, voters: isSame ? now.voters : votersAmong(holders, layout, facts), copies }
+}
+
+/** The roles in which the holders have the zones of their processes; `undefined` if they have them, or have to wait for others. */
+export function rezonedRoles(layout: ClusterLayout, facts: RoleFacts): Roles | undefined {
+  const zones = wantedZones(layout)
+  if (zones === undefined) return undefined
+  const roles = { ...rolesFor(layout, layout.now.holders, facts), zones }
+  return { ...roles, voters: votersAmong(roles.holders, { ...layout, members: withZonesOf(roles, layout) }, facts) }
 }
 
 /**
@@ -85,13 +94,27 @@ function isLess(one: readonly number[], other: readonly number[]): boolean {
 
 /** Explains why a keyspace cannot work with these roles; `undefined` if all can. */
 export function findRoleProblem(layout: ClusterLayout, next: Roles, facts: RoleFacts): string | undefined {
+  const unfit = findUnfit(layout, next, facts)
+  return unfit && `${unfit.what}: ${unfit.remedy}`
+}
+
+/** The remedy is one for a cluster whose members all run. */
+interface Unfit {
+  readonly what: string
+  readonly remedy: string
+}
+
+/** As `findRoleProblem`, in two parts. */
+export function findUnfit(layout: ClusterLayout, next: Roles, facts: RoleFacts): Unfit | undefined {
   const { definitions, reached } = facts
   const { length } = next.holders
   if (new Set([...layout.now.voters, ...next.voters]).size > POSITIONS_MAX) {
-    return `the voters before and after would be more than ${POSITIONS_MAX}: let more of the present ones stay at first`
+    const what = `the voters before and after would be more than ${POSITIONS_MAX}`
+    return { what, remedy: 'let more of the present ones stay at first' }
   }
   // A fleet has fewer copies than `n` while it runs fewer processes, but silent members never lower a quorum.
   const isMissed = (member: number): boolean => !isIn(reached, member) && layout.members[member]?.intent === undefined
+  const isStopping = (member: number): boolean => layout.members[member]?.intent === 'stops'
   const expected = layout.now.holders.filter((member) => next.holders.includes(member) || isMissed(member))
   const mayShrink = (definition: KeyspaceDefinition): boolean =>
     layout.fleet !== undefined &&
@@ -105,16 +128,22 @@ export function findRoleProblem(layout: ClusterLayout, next: Roles, facts: RoleF
     const { name } = definition
     const most = Math.max(wantedCopies(definition, layout.now), wantedCopies(definition, next))
     if (hasLimit && definition.leader !== true && most > WIDE_COPIES_MAX) {
-      return `keyspace ${name} would have ${most} copies of each key, and more than ${POSITIONS_MAX} replicas allow ${WIDE_COPIES_MAX}: lower its n first`
+      const what = `keyspace ${name} would have ${most} copies of each key, and more than ${POSITIONS_MAX} replicas allow ${WIDE_COPIES_MAX}`
+      return { what, remedy: `lower its n first, with quorate alter ${name} --n ${WIDE_COPIES_MAX}` }
     }
     const n = staysOnVoters(definition, layout) ? 0 : wantedCopies(definition, next)
     if (n > Math.max(length, USUAL_COPIES) && !mayShrink(definition)) {
-      return `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left: lower its n first`
+      const what = `keyspace ${name} has ${n} copies of each key, and ${length} replicas would be left`
+      return { what, remedy: `lower its n first, with quorate alter ${name} --n ${length}` }
     }
     if (vacatesPlace && namesOnlyReplicas(definition)) continue
+    // In a fleet with fewer processes than `n`, quorums of zones mean all replicas for as long as they do not fit.
+    const isSmall = layout.fleet !== undefined && length < n && expected.length <= length && !wasNamed(definition)
+    if (isSmall && layout.now.holders.every((holder) => next.holders.includes(holder) || isStopping(holder))) continue
     // A keyspace that is already unusable does not block the change.
     if (!hasCounts(definition) && !fits(definition, layout, next) && fits(definition, layout, layout.now)) {
-      return `the quorums of keyspace ${name} name replicas or zones that would not have all its keys: alter them first`
+      const what = `the quorums of keyspace ${name} name replicas or zones that would not have all its keys`
+      return { what, remedy: `alter them first, with quorate alter ${name}` }
     }
   }
   return undefined

@@ -18,6 +18,7 @@ import {
   partitionOf,
   placementOf,
   positionsOf,
+  rezonedIn,
   settledIn,
   type PreferenceList,
 } from '../model/membership/placement.ts'
@@ -74,7 +75,7 @@ export class MovingKeys {
   constructor(definitions: Iterable<KeyspaceDefinition>, layout: ClusterLayout) {
     const { now, next = now, isForced = false } = layout
     const parts = new Map<string, Part>()
-    const missed = missedIn(layout)
+    const [missed, rezoned] = [missedIn(layout), rezonedIn(layout)]
     for (const definition of definitions) {
       const [former, later] = [
         placementOf(definition, settledIn(layout, now)),
@@ -82,7 +83,7 @@ export class MovingKeys {
       ]
       for (let partition = 0; partition < PARTITIONS; partition++) {
         const [had, have] = [former.holdersOf(partition), later.holdersOf(partition)]
-        if (had === have && !isForced) continue
+        if (had === have && !isForced && (had & rezoned) === NO_MEMBERS) continue
         if (definition.conflicts === 'siblings' && definition.type === undefined) {
           const [from = -1, to = -1] = [former.firstOf(partition), later.firstOf(partition)]
           if (from !== to) this.#orderersBefore.set(to, this.orderersBefore(to) | only(from))

@@ -17,7 +17,8 @@ import {
   type Transition,
 } from '../model/paxos/acceptor.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
-import type { Accept, Amend, ReadRegister, Prepare } from '../protocol/message.ts'
+import { SMALL_VALUE_BYTES, type Accept, type Amend, type ReadRegister, type Prepare } from '../protocol/message.ts'
+import { digestRegister } from '../model/records/register-record.ts'
 import type { RecordWrite, RegisterRecord, StoredRecord } from '../model/records/record.ts'
 import { canKeep, withKept } from '../model/paxos/register-state.ts'
 import type { AcceptorRecovery } from '../recovery/acceptor-recovery.ts'
@@ -93,12 +94,15 @@ export class ReplicaRegisters {
     return request.kind !== 'prepare' && request.state.revision > state.revision
   }
 
-  'read-register'({ id, round, keyspace, key, digest }: ReadRegister, isLed: boolean, from: Address, step: Step): void {
+  'read-register'(request: ReadRegister, isLed: boolean, from: Address, step: Step): void {
+    const { id, round, keyspace, key, digest, held } = request
     // A garbage-collected register had no round under way, so nothing was promised for it.
     const record = this.#read(keyspace, key) ?? EMPTY_REGISTER
     const { accepted, state } = record
     const promised = isLed ? record.promised : this.#config.acceptorRecovery.promisedOf(key, record)
-    step.send(from, { kind: 'read-register-ok', id, round, promised, accepted, state: digest ? undefined : state })
+    const isNews = held !== undefined && held !== digestRegister(record) && !isSameBallot(accepted, NO_BALLOT)
+    const isWanted = !digest || (isNews && (state.value?.length ?? 0) < SMALL_VALUE_BYTES)
+    step.send(from, { kind: 'read-register-ok', id, round, promised, accepted, state: isWanted ? state : undefined })
   }
 
   /**

@@ -81,12 +81,10 @@ export class ReplicaEffects {
     const isUnread = messages[0]?.kind === 'refused' && BEFORE_READING.has(messages[0].code)
     // This answer counts towards no quorum. It tells a lagging sender the present options, ahead of the refusal of its next request.
     const isAdvice = message?.kind === 'open' && message.id === 0 && messages[0]?.kind === 'opened'
+    const isFree = isUnread || isAdvice
     const waits =
       journal.durable &&
-      (message === undefined ||
-        writes.length > 0 ||
-        dependsOnAll ||
-        (!isUnread && !isAdvice && dependsOnStaged(message, journal)))
+      (message === undefined || writes.length > 0 || dependsOnAll || (!isFree && dependsOnStaged(message, journal)))
     for (const change of writes) {
       journal.stage(change)
       // Some writes have no answer. They are flushed at the end of the turn all the same.

@@ -206,6 +206,8 @@ export interface AlterCall extends CallBase {
 
 export interface EnumerateCall extends CallBase {
   readonly kind: 'enumerate'
+  /** Whether the holders that can be reached are enough, although they may not know every keyspace. */
+  readonly amongReachable?: boolean
 }
 
 /** Calls for a keyspace that is open. */

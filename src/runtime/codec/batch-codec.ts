@@ -3,6 +3,7 @@
  * can be read separately, so that a replica can serve an entry in place (fast-path/fast-requests.ts).
  */
 import { BATCH_KEYS_MAX } from '../../core/protocol/batch-message.ts'
+import { ABSENT } from '../../core/model/records/merge.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
 import type {
   Replaces,
@@ -10,11 +11,12 @@ import type {
   BatchRequest,
   AssignMany,
   ReadAnswers,
+  ReadMany,
   WriteMany,
 } from '../../core/protocol/message.ts'
 import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import type { MessageLimits } from './fields.ts'
-import { readKey } from './protocol-fields.ts'
+import { readKey, readWanted, WANTED } from './protocol-fields.ts'
 import { readContext, readOptional, readRecord, writeContext, writeOptional, writeRecord } from './record-codec.ts'
 import { readAuthor, readExpiry, readMark, readSiblingValue, writeContent } from './value-bytes.ts'
 
@@ -37,7 +39,8 @@ export function writeBatch(writer: ByteWriter, batch: BatchRequest): void {
   // At the same offset as in a single write.
   if (batch.kind === 'write-many') writer.float64(batch.asOf)
   writer.float64(batch.keyspace)
-  if (batch.kind === 'read-many') writer.uint8(batch.digest ? 1 : 0)
+  if (batch.kind === 'read-many')
+    writer.uint8(batch.hasHeld === true ? WANTED.other : batch.digest ? WANTED.digest : WANTED.record)
   else if (batch.kind === 'write-many') writer.uint8(batch.asksBeside ? 1 : 0)
   else {
     writer.float64(batch.incarnation)
@@ -48,10 +51,12 @@ export function writeBatch(writer: ByteWriter, batch: BatchRequest): void {
   for (const entry of batch.entries) writeEntry(writer, entry, batch)
 }
 
-export function writeEntry(writer: ByteWriter, entry: BatchEntry, { kind }: BatchRequest): void {
+export function writeEntry(writer: ByteWriter, entry: BatchEntry, batch: BatchRequest): void {
+  const { kind } = batch
   writer.text(entry.key)
   if (kind === 'assign-many') writeNewWrite(writer, entry as NewWrite)
   else if (kind === 'write-many') writeRecord(writer, (entry as WriteMany['entries'][number]).record)
+  else if (batch.hasHeld === true) writer.float64((entry as ReadMany['entries'][number]).held ?? ABSENT)
 }
 
 type NewWrite = AssignMany['entries'][number]
@@ -81,8 +86,11 @@ export function readBatchHead(reader: ByteReader, kind: number): BatchRequest {
   const asOf = kind === BATCH_KIND['write-many'] ? reader.whole() : 0
   const keyspace = reader.whole()
   if (id > Number.MAX_SAFE_INTEGER - BATCH_KEYS_MAX) throw new Malformed('the ids of a batch are not whole numbers')
-  if (kind === BATCH_KIND['read-many'])
-    return { kind: 'read-many', id, round, keyspace, digest: reader.flag(), entries: [] }
+  if (kind === BATCH_KIND['read-many']) {
+    const wanted = readWanted(reader)
+    const read = { kind: 'read-many', id, round, keyspace, digest: wanted !== WANTED.record, entries: [] } as const
+    return wanted === WANTED.other ? { ...read, hasHeld: true } : read
+  }
   if (kind === BATCH_KIND['write-many']) {
     return { kind: 'write-many', id, round, keyspace, asOf, asksBeside: reader.flag(), entries: [] }
   }
@@ -100,10 +108,11 @@ export function readCount(reader: ByteReader): number {
   return count
 }
 
-export function readEntry(reader: ByteReader, limits: MessageLimits, { kind }: BatchRequest): BatchEntry {
+export function readEntry(reader: ByteReader, limits: MessageLimits, batch: BatchRequest): BatchEntry {
   const key = readKey(reader, limits)
-  if (kind === 'assign-many') return readNewWrite(reader, limits, key)
-  return kind === 'read-many' ? { key } : { key, record: readRecord(reader, limits) }
+  if (batch.kind === 'assign-many') return readNewWrite(reader, limits, key)
+  if (batch.kind === 'write-many') return { key, record: readRecord(reader, limits) }
+  return batch.hasHeld === true ? { key, held: reader.whole() } : { key }
 }
 
 /** Writes the head of `read-answers`. Each answer follows as a digest and an optional record. */

@@ -41,7 +41,7 @@ import {
   type Refusing,
   type WireMessage,
 } from './message-tables.ts'
-import { readKey } from './protocol-fields.ts'
+import { readKey, readWanted, WANTED, writeWanted } from './protocol-fields.ts'
 import { readContext, readOptional, readRecord, writeContext, writeOptional, writeRecord } from './record-codec.ts'
 import { readBallot, readRecoveryEpochs, readState, writeBallot, writeState } from './register-codec.ts'
 import type { LayoutAnswer, LayoutRequest } from '../../core/protocol/layout-message.ts'
@@ -129,7 +129,7 @@ export function writeMessage(writer: ByteWriter, message: WireMessage): void {
       writeNumbers(writer, message)
       writer.float64(message.keyspace)
       writer.text(message.key)
-      writer.uint8(message.digest ? 1 : 0)
+      writeWanted(writer, message)
       return
     case 'read-answer':
       writer.uint8(KIND['read-answer'])
@@ -195,7 +195,7 @@ function writeRegisterRead(writer: ByteWriter, message: ReadRegister | ReadRegis
     writer.float64(message.keyspace)
     writer.text(message.key)
     writer.numbers(message.recoveryEpochs)
-    writer.uint8(message.digest ? 1 : 0)
+    writeWanted(writer, message)
     return
   }
   writeBallot(writer, message.promised)
@@ -314,7 +314,10 @@ function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): W
   switch (kind) {
     case KIND.read: {
       const keyspace = reader.whole()
-      return { kind: 'read', id, round, keyspace, key: readKey(reader, limits), digest: reader.flag() }
+      const key = readKey(reader, limits)
+      const wanted = readWanted(reader)
+      const read = { kind: 'read', id, round, keyspace, key, digest: wanted !== WANTED.record } as const
+      return wanted === WANTED.other ? { ...read, held: reader.whole() } : read
     }
     case KIND['read-answer']:
       return { kind: 'read-answer', id, round, digest: reader.whole(), record: readOptional(reader, limits) }
@@ -338,15 +341,11 @@ function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): W
     case KIND['read-register']: {
       const keyspace = reader.whole()
       const key = readKey(reader, limits)
-      return {
-        kind: 'read-register',
-        id,
-        round,
-        keyspace,
-        key,
-        recoveryEpochs: readRecoveryEpochs(reader),
-        digest: reader.flag(),
-      }
+      const recoveryEpochs = readRecoveryEpochs(reader)
+      const wanted = readWanted(reader)
+      const digest = wanted !== WANTED.record
+      const read = { kind: 'read-register', id, round, keyspace, key, recoveryEpochs, digest } as const
+      return wanted === WANTED.other ? { ...read, held: reader.whole() } : read
     }
     case KIND['read-register-ok']: {
       return new WireReadRegisterOk(id, round, reader, limits)

@@ -2,7 +2,8 @@
 import { GENERATION_MAX, type Leader } from '../../core/model/leases/group.ts'
 import { MEMBERS_MAX, NO_MEMBERS, type MemberSet } from '../../core/model/membership/member-set.ts'
 import { POSITIONS_MAX } from '../../core/model/quorum/quorum.ts'
-import { Malformed, type ByteReader } from './bytes.ts'
+import type { Read } from '../../core/protocol/message.ts'
+import { Malformed, type ByteReader, type ByteWriter } from './bytes.ts'
 import { only, uint32, whole, type Field, type MessageLimits } from './fields.ts'
 
 export const HOLDER_BYTES_MAX = 1_024
@@ -71,4 +72,18 @@ export const memberSet: Field<MemberSet> = {
     }
     throw new Malformed('a set of members names unknown replicas')
   },
+}
+
+/** What a read asks for: the record, its digest, or a small record only if it has another digest than the one that follows. */
+export const WANTED = { record: 0, digest: 1, other: 2 } as const
+
+export function writeWanted(writer: ByteWriter, { digest, held }: Pick<Read, 'digest' | 'held'>): void {
+  writer.uint8(digest ? (held === undefined ? WANTED.digest : WANTED.other) : WANTED.record)
+  if (digest && held !== undefined) writer.float64(held)
+}
+
+export function readWanted(reader: ByteReader): number {
+  const wanted = reader.uint8()
+  if (wanted > WANTED.other) throw new Malformed(`unknown value ${wanted} for what a read asks for`)
+  return wanted
 }

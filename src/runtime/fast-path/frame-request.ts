@@ -8,6 +8,9 @@ import { hashTwiceIn } from '../../core/base/hash.ts'
 import { seedOf } from '../../core/model/hash-tree/hash-tree.ts'
 
 export const TEXT_LENGTH_BYTES = 2
+export const DIGEST_BYTES = 8
+/** An answer of this size has a record that counts as small, however its size is estimated. */
+export const SURELY_SMALL_BYTES = 896
 
 const NO_BYTES = Buffer.alloc(0)
 

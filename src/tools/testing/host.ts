@@ -2,7 +2,7 @@
  * One process of a simulated fleet: a real node, and the part of the service that runs beside it. They pause and die together.
  */
 import type { Node } from '../../api/node/node.ts'
-import { prepareNode } from '../../api/node/open-node.ts'
+import { prepareStandIn } from '../../api/node/open-node.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { CoreOptions } from '../../core/model/options/options.ts'
@@ -93,7 +93,7 @@ export class Host {
     }
     this.isRemoved = false
     try {
-      this.node = await this.machines.node.run(() => inBackground(() => prepareNode(options)))
+      this.node = await this.machines.node.run(() => inBackground(() => prepareStandIn(options)))
       this.state = 'running'
     } catch (error) {
       if (rejectionOf(error) !== 'removed') throw error

@@ -237,7 +237,10 @@ function continues(batch: BatchRequest, next: BatchRequest): boolean {
 function asBatch(message: Message): Message {
   if (message.kind !== 'read' && message.kind !== 'write' && message.kind !== 'assign') return message
   const common = { id: message.id, round: message.round, keyspace: message.keyspace }
-  if (message.kind === 'read') return { kind: 'read-many', ...common, digest: message.digest, entries: [message] }
+  if (message.kind === 'read') {
+    const hasHeld = message.digest && message.held !== undefined
+    return { kind: 'read-many', ...common, digest: message.digest, hasHeld, entries: [message] }
+  }
   if (message.kind === 'write') {
     const { asOf, asksBeside = false, repairs } = message
     return repairs ? message : { kind: 'write-many', ...common, asOf, asksBeside, entries: [message] }
@@ -368,7 +371,8 @@ const assign = fc
     replaces: fc.constantFrom(undefined, undefined, 'held', 'held', 'current', 'merges'),
   })
   .map(({ version: content, ...message }): Message => ({ ...message, ...content }))
-const read = fc.record({ ...head, kind: fc.constant('read' as const), digest: fc.boolean() })
+const heldDigest = fc.constantFrom(undefined, undefined, 0, 7)
+const read = fc.record({ ...head, kind: fc.constant('read' as const), digest: fc.boolean(), held: heldDigest })
 const ofRegisters = fc.constant(KEYSPACES[3] as number)
 const recoveryEpochs = fc.constantFrom([], [], [], [], [0, 5])
 const ballot = fc.record({
@@ -392,6 +396,7 @@ const readRegister = fc.record({
   kind: fc.constant('read-register' as const),
   recoveryEpochs,
   digest: fc.boolean(),
+  held: heldDigest,
 })
 const prepare = fc.record({
   ...head,
@@ -421,6 +426,7 @@ const readVersions = fc.record({
   keyspace: ofVersions,
   kind: fc.constant('read' as const),
   digest: fc.boolean(),
+  held: heldDigest,
 })
 const ofSiblings = fc.oneof(
   { weight: 6, arbitrary: assign },

@@ -14,6 +14,8 @@ export interface Setting {
   /** Whether silent members are replaced sooner, leases are shorter and redials rarer than by default. */
   readonly isTuned?: boolean
   readonly hasZones?: boolean
+  /** Whether only the pods of later releases name their zones. */
+  readonly hasLateZones?: boolean
   /** Whether the first pods start one after the other. */
   readonly isOrdered?: boolean
   /** Whether a pod counts as ready once its store has opened, as without a probe of `health().ready`. */

@@ -264,7 +264,8 @@ export class Pods {
   }
 
   #optionsOf(pod: Pod): FleetOptions | NodeOptions {
-    const { size, hasZones, hasIds, isTuned } = { ...this.#setting, ...pod.release }
+    const { size, hasIds, isTuned, hasLateZones, number } = { ...this.#setting, ...pod.release }
+    const hasZones = this.#setting.hasZones === true || (hasLateZones === true && number > 1)
     const { run } = pod
     const noted = (line: string): void => void (pod.run === run && this.note(pod, `  ${line}`))
     const logAt = (level: keyof Logger) => (line: string) => {
@@ -287,7 +288,7 @@ export class Pods {
       onFatal,
       ...(this.hasDisk(pod) && { dataDir: this.dataOf(pod) }),
       ...(size !== undefined && { size }),
-      ...(hasZones === true && { zone: zoneOf(pod.slot) }),
+      ...(hasZones && { zone: zoneOf(pod.slot) }),
       ...pod.release.options,
     }
   }

@@ -63,7 +63,9 @@ test('a dot on the fast path that is not above those of its actor: stops the coo
   const map = client.map('m')
   await map.set('k', 1)
   await sleep(1_000)
-  vi.spyOn(SoleSibling.prototype, 'seenUpTo').mockReturnValue(100)
+  const seen = vi.spyOn(SoleSibling.prototype, 'seenUpTo')
+  // The first question is whether the write was revoked.
+  seen.mockReturnValueOnce(0).mockReturnValue(100)
   await expect(map.set('k', 2)).rejects.toMatchObject({ outcome: 'unknown' })
   expect(onFatal.mock.calls).toMatchObject([[{ code: 'QUORATE_INVARIANT', message: matching('a dot is above all') }]])
   expect(await map.get('k', { level: 'one' })).toBe(1)

@@ -28,15 +28,16 @@ test('a fleet of one: takes the levels of a whole fleet, and its receipts count 
     expect(node.status().warnings).toEqual([expect.stringContaining('cp has n = 6')])
   }))
 
-test('quorums that name replicas and zones, in the first process of a fleet: the handle works once they have come', () =>
+test('quorums that name replicas and zones, in the first process of a fleet: the handle works at once, and fits once they have come', () =>
   inRack({}, async (rack) => {
     await rack.fleet('a', { zone: 'eu' })
     const maps = ['a and b or c', '2 of @us'].map((write, at) => rack.node('a').map(`map-${at}`, { write }))
     expect(() => rack.node('a').map('other', { write: 'a and z' })).toThrow(/z/)
-    for (const map of maps) await expect(map.set('key', 1)).rejects.toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
+    for (const map of maps) await map.set('early', 1)
     await rack.fleet('bc', { zone: 'us' })
     await sleep(40_000)
-    for (const map of maps) expect((await map.set('key', 1)).strict).toBe(true)
+    for (const map of maps) expect([(await map.set('key', 1)).strict, await map.get('early')]).toEqual([true, 1])
+    expect(rack.node('a').health().warnings.join()).not.toContain('need all replicas')
   }))
 
 test('two regions: six copies from the first start, updates that stay in their zone, and readiness in a partition', () =>

@@ -75,7 +75,7 @@ describe('a handle with a level for each side', () => {
   test.for([
     ['carts', 'al'],
     ['carts', 4],
-    ['seats', 'one'],
+    ['seats', 'all'],
   ] as const)('in %s, which has no level %s: stops the start', ([name, write]) =>
     withCarts(async (rack) => {
       await rack.node('a').map('seats', { mode: 'cp' }).set('1a', 1)

@@ -8,13 +8,15 @@ import { inOneWorld } from '../../support/virtual-world.ts'
 inOneWorld()
 
 const HOUR_MS = 3_600_000
-const { now } = Date
+/** The clock of the virtual world, which does not exist yet when this file is loaded. */
+let now: (() => number) | undefined
 let aheadMs = 0
 
 /** All replicas are in this process, and so are their clocks. They are read once in each turn of the event loop. */
 function clocksMove(ms: number): Promise<void> {
   aheadMs += ms
-  vi.spyOn(Date, 'now').mockImplementation(() => now() + aheadMs)
+  const clock = (now ??= Date.now)
+  vi.spyOn(Date, 'now').mockImplementation(() => clock() + aheadMs)
   return new Promise((resolve) => setImmediate(resolve))
 }
 

@@ -25,6 +25,8 @@ export interface FleetState {
   readonly hasYielded?: true
   /** The writes that former members may still owe, oldest first (owed-writes.ts). */
   readonly debts?: readonly Debt[]
+  /** The zones whose last holders were dropped in silence (zones.ts). */
+  readonly lostZones?: readonly string[]
 }
 
 /** The keys of which a member that was replaced may have the only copy of a write. */
@@ -61,10 +63,11 @@ export function isFleetState({
   beaten = [],
   termFloor = 0,
   debts = [],
+  lostZones = [],
 }: FleetState): boolean {
   const numbers = [createdAt, startedIn, size - 1, termFloor, claim?.members ?? 0, claim?.term ?? 0, ...beaten]
   return (
-    [service, ...places].every((text) => typeof text === 'string') &&
+    [service, ...places, ...lostZones].every((text) => typeof text === 'string') &&
     numbers.every((number) => Number.isSafeInteger(number) && number >= 0) &&
     debts.every(isDebt)
   )

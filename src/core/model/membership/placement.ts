@@ -10,7 +10,7 @@
  */
 import { namedAfterMove } from './places.ts'
 import { hashString } from '../../base/hash.ts'
-import { isIn, setOf, type MemberSet } from './member-set.ts'
+import { isIn, NO_MEMBERS, setOf, type MemberSet } from './member-set.ts'
 import { withCopies } from '../options/copies.ts'
 import {
   definitionFingerprint,
@@ -22,6 +22,7 @@ import { BothQuorums, PartQuorum } from '../quorum/both-quorums.ts'
 import { CountQuorum, firstPositions, majorityOf, POSITIONS_MAX, type ListQuorum } from '../quorum/quorum.ts'
 import { rolesInUse, type ClusterLayout, type Member, type Roles } from './layout.ts'
 import type { Membership } from './membership.ts'
+import { withZonesOf } from './zones.ts'
 
 export const PARTITIONS = 256
 
@@ -136,8 +137,13 @@ export class Placements {
 /** A cluster in which these roles are the only ones. */
 export function settledIn(layout: ClusterLayout, now: Roles): Pick<Membership, 'layout' | 'members'> {
   const { next: _, jointSince: __, ...rest } = layout
-  const members = namedAfterMove(layout, now.holders)
+  const members = withZonesOf(now, layout, namedAfterMove(layout, now.holders))
   return { layout: { ...rest, members, now }, members }
+}
+
+/** The holders that get another zone in the current move. Their keys get other quorums, even if they stay on the same replicas. */
+export function rezonedIn({ next }: ClusterLayout): MemberSet {
+  return setOf(Object.keys(next?.zones ?? {}).map(Number))
 }
 
 /** Whether a holder is the only replica of some keys. No successor could recover those from the others. */
@@ -216,9 +222,8 @@ export class Placement {
   #setsIn(roles: Roles): readonly MemberSet[] {
     let sets = this.#sets.get(roles)
     if (sets !== undefined) return sets
-    const { founders, members } = this.#membership.layout
     const n = this.#copiesIn(roles)
-    const ranked = this.#among === 'holders' ? roles.holders.map((holder) => members[holder] as Member) : founders
+    const ranked = this.#among === 'holders' ? this.#holdersIn(roles) : this.#membership.layout.founders
     const text = `${n} of ${this.#among} ${String(roles[this.#among])} ${textOf(ranked)}`
     sets =
       SETS_BY_TEXT.get(text) ??
@@ -245,22 +250,34 @@ export class Placement {
   #rank(partition: number): PreferenceList {
     const [now, next] = rolesInUse(this.#layout).map((roles) => {
       const [ranked, n] = [this.#ranking(roles, partition), this.#copiesIn(roles)]
-      return this.#list(partition, ranked.slice(0, n), ranked.slice(n))
+      return this.#list(partition, ranked.slice(0, n), ranked.slice(n), withZonesOf(roles, this.#layout))
     }) as [PreferenceList, PreferenceList?]
-    if (next === undefined || setOf(next.replicas) === setOf(now.replicas)) return now
+    if (next === undefined) return now
+    if (setOf(next.replicas) === setOf(now.replicas) && (rezonedIn(this.#layout) & setOf(now.replicas)) === NO_MEMBERS)
+      return now
     const replicas = [...new Set([...now.replicas, ...next.replicas])]
     const fallbacks = next.fallbacks.filter((member) => !replicas.includes(member))
-    return { ...this.#list(partition, replicas, fallbacks), joint: [now, next] }
+    return { ...this.#list(partition, replicas, fallbacks, this.#layout.members), joint: [now, next] }
   }
 
-  #list(partition: number, order: readonly number[], fallbacks: readonly number[]): PreferenceList {
+  #list(
+    partition: number,
+    order: readonly number[],
+    fallbacks: readonly number[],
+    members: readonly Member[],
+  ): PreferenceList {
     const name = String.fromCharCode(...order)
     const replicas = this.#orders.get(name) ?? order
     this.#orders.set(name, replicas)
-    const { members, number: layoutNumber } = this.#layout
+    const { number: layoutNumber } = this.#layout
     const zones = replicas.map((index) => members[index]?.zone ?? '')
     const synced = replicas.reduce((mask, index, at) => (hasLastSync(members[index]) ? mask | (1 << at) : mask), 0)
     return { partition, replicas, zones, fallbacks, layoutNumber, synced }
+  }
+
+  #holdersIn(roles: Roles): readonly Member[] {
+    const members = withZonesOf(roles, this.#membership.layout)
+    return roles.holders.map((holder) => members[holder] as Member)
   }
 
   /**
@@ -268,10 +285,10 @@ export class Placement {
    * keys of its position.
    */
   #ranking(roles: Roles, partition: number): readonly number[] {
-    const { founders, members } = this.#membership.layout
+    const { founders } = this.#membership.layout
     const { holders, voters } = roles
     if (this.#among === 'holders') {
-      const rankings = rankingsOf(roles, () => holders.map((holder) => members[holder] as Member))
+      const rankings = rankingsOf(roles, () => this.#holdersIn(roles))
       return rankings(partition).map((at) => holders[at] as number)
     }
     const positions = rankingsOf(founders, () => founders)(partition)

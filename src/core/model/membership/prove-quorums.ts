@@ -11,15 +11,15 @@ import { isCount, withCopies } from '../options/copies.ts'
 import { quorumPairs, type KeyspaceDefinition } from '../options/keyspace-definition.ts'
 import type { QuorumPair } from '../options/revision.ts'
 import type { ResolvedKeyspace } from '../options/options.ts'
-import type { ClusterLayout, Member } from './layout.ts'
+import { presentIn, type ClusterLayout, type Member } from './layout.ts'
 import type { Membership } from './membership.ts'
-import { inEffect, placementOf, settledIn, type PreferenceList } from './placement.ts'
+import { inEffect, placementOf, settledIn, wantedCopies, type PreferenceList } from './placement.ts'
 import { meets, type Expression } from '../quorum/expression.ts'
 import { namedAfterMove, publicName } from './places.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
-import { isFixed, isLevel, namesReplicas, quorumExpression, unfit } from '../quorum/quorum-text.ts'
-import { copiesMax, whyNoMoreCopies, withUsualMembers } from '../options/quorum-options.ts'
+import { isFixed, isLevel, namesReplicas, quorumExpression, unfit, zonesIn } from '../quorum/quorum-text.ts'
+import { copiesMax, USUAL_COPIES, whyNoMoreCopies, withUsualMembers } from '../options/quorum-options.ts'
 
 type Cluster = Pick<Membership, 'layout' | 'members'>
 
@@ -42,13 +42,21 @@ export function proveQuorums(
   for (const layout of layoutsOf(definition, membership, strategy !== undefined)) {
     if (strategy !== undefined) checkShares(strategy.reads, read, layout)
     if (!expressions) continue
-    for (const reads of expressionsPerZone(read, layout)) {
-      for (const writes of expressionsPerZone(write, layout)) {
-        const disjoint = findDisjoint({ reads, writes })
-        if (disjoint !== undefined) throw mode === 'cp' ? phasesError(disjoint) : disjointError(disjoint)
-      }
-    }
+    proveOn(layout, { read, write, mode })
     if (isFixed(read) && isFixed(write)) return
+  }
+}
+
+/** As `proveQuorums`, for one list. */
+export function proveOn(
+  layout: Layout,
+  { read, write, mode }: Pick<KeyspaceDefinition, 'read' | 'write' | 'mode'>,
+): void {
+  for (const reads of expressionsPerZone(read, layout)) {
+    for (const writes of expressionsPerZone(write, layout)) {
+      const disjoint = findDisjoint({ reads, writes })
+      if (disjoint !== undefined) throw mode === 'cp' ? phasesError(disjoint) : disjointError(disjoint)
+    }
   }
 }
 
@@ -59,7 +67,7 @@ function phasesError({ read, write }: Disjoint): QuorateError {
 }
 
 /** The first half of `proveQuorums`: every key's replicas can form the quorums. Throws `QUORATE_INVALID_OPTION`. */
-export function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: Cluster): void {
+function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: Cluster): void {
   const { now, next } = cluster
   const expressions = [definition.read, definition.write].filter((text) => !isLevel(text))
   if (expressions.length === 0) return
@@ -85,7 +93,29 @@ export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluste
   if (leader !== true && n > copiesMax(withUsualMembers(cluster, isFleet ? n : undefined))) {
     throw invalid(`n is ${n}, and ${whyNoMoreCopies(cluster, cluster.layout.now.holders.length)}`)
   }
-  checkQuorums(definition, cluster)
+  checkOrAwait(definition, cluster, isFleet)
+}
+
+/** As `checkQuorums`, unless a fleet still awaits the members that the quorums name. */
+export function checkOrAwait(definition: KeyspaceDefinition, cluster: Cluster, isFleet = false): void {
+  if (!isFleet || !awaitsMembers(definition, cluster.layout)) checkQuorums(definition, cluster)
+}
+
+/** The copies that a keyspace has in a fleet with enough members. */
+export function grownCopies(definition: KeyspaceDefinition, { now }: ClusterLayout): number {
+  return definition.leader === true ? Math.max(definition.n, USUAL_COPIES) : wantedCopies(definition, now)
+}
+
+/** Whether a fleet has fewer holders than a keyspace has copies, or is about to get its first one in a zone that the quorums name. */
+export function awaitsMembers(definition: KeyspaceDefinition, layout: ClusterLayout): boolean {
+  const { read, write } = definition
+  const { now, members } = layout
+  const isIn = (some: readonly number[], zone: string): boolean => some.some((at) => members[at]?.zone === zone)
+  const missing = zonesIn(read, write).filter((zone) => !isIn(now.holders, zone))
+  return (
+    now.holders.length < grownCopies(definition, layout) ||
+    (missing.length > 0 && missing.every((zone) => isIn(presentIn(layout), zone)))
+  )
 }
 
 /** The expressions of a canonical text, one for each zone that a coordinator could be in. */
@@ -108,8 +138,8 @@ export function fitsList(text: string, layout: Layout): boolean {
 /**
  * The read and write quorums of a keyspace on a list, and during a change of its options also the earlier ones.
  *
- * Quorums were proved for the members of their time. After some were given up, a list can lack a named replica or zone, or have
- * so many replicas in a zone that the quorums no longer intersect. Both quorums are then the whole list.
+ * In a fleet that is smaller than `n`, and after members were given up, a list can lack a named replica or zone, or have so many
+ * replicas in a zone that the quorums do not intersect. Both quorums are then the whole list.
  */
 export function pairsOn(
   list: PreferenceList,

@@ -12,7 +12,7 @@ import { among, dual, namesOf, normalised, type Expression } from './expression.
 import { ANY, isLevelWord, levelExpression, levelName, levelQuorum, noLevel, type Layout, type Level } from './level.ts'
 import { parseExpression, spacedText, type ParseOptions } from './parse-expression.ts'
 import { printExpression } from './print-expression.ts'
-import type { ListQuorum } from './quorum.ts'
+import { POSITIONS_MAX, type ListQuorum } from './quorum.ts'
 
 /** A replica and its zone. */
 export interface ZonedReplica {
@@ -43,7 +43,14 @@ export function quorumText(asked: Level, setting: TextSetting): string {
 
 /** The canonical text of an expression. Throws `QUORATE_INVALID_OPTION` with the position of the error. */
 export function expressionText(asked: string, { members }: Pick<TextSetting, 'members'>): string {
-  return canonical(asked, optionsOf(members))
+  const { nodes, zones } = optionsOf(members)
+  const words = [...new Set(typeof asked === 'string' ? asked.match(/@?[\w.-]+/g) : [])]
+  const named = words.flatMap((word) => (word.startsWith('@') && zones[word.slice(1)] ? [word.slice(1)] : []))
+  const room = POSITIONS_MAX - words.filter((word) => nodes.includes(word)).length
+  // A zone stands for the replicas of one key, so its members need not all fit into one list.
+  if (named.flatMap((zone) => zones[zone]).length > room)
+    for (const zone of named) zones[zone] = zones[zone]?.slice(0, Math.max(1, Math.floor(room / named.length))) ?? []
+  return canonical(asked, { nodes, zones })
 }
 
 /** The text of the smallest quorums that intersect all quorums of `text`, a canonical expression. */
@@ -81,6 +88,11 @@ export function namesReplicas(text: string): boolean {
   return replicasIn(text).length > 0
 }
 
+/** The zones that these texts name, without their `@`. */
+export function zonesIn(...texts: readonly string[]): readonly string[] {
+  return [...new Set(texts.join(' ').match(/(?<=@)[\w.-]+/g))]
+}
+
 /** The replicas that a canonical text names. */
 export function replicasIn(text: string): readonly string[] {
   if (isLevel(text)) return []
@@ -105,16 +117,27 @@ export function quorumExpression(text: string, layout: Layout): Expression {
  */
 export function textAmong(text: string, layout: Layout): string {
   if (isLevel(text) || innerOf(text) !== undefined) return text
-  const { zones = {} } = optionsOf(layout.replicas.map((id, at) => ({ id, zone: layout.zones[at] as string })))
-  const whole = parseExpression(text, { zones, isPartial: true })
-  const left = among(whole, (id) => layout.replicas.includes(id))
+  const left = textWithout([], text, layout)
   if (left === undefined) {
     const on = layout.replicas.join(', ')
     throw invalid(
       `${shown(text)} cannot be met by ${on}, which have the only copies of a key: raise n, or use another level`,
     )
   }
-  return unambiguous(normalised(left))
+  return left
+}
+
+/**
+ * What an expression asks of a preference list, if each of these zones counts as one replica that never answers. `undefined` if the
+ * key's replicas are no quorum.
+ */
+export function textWithout(lostZones: readonly string[], text: string, layout: Layout): string | undefined {
+  const replicas = layout.replicas.map((id, at) => ({ id, zone: layout.zones[at] as string }))
+  const { zones } = optionsOf([...replicas, ...lostZones.map((zone, at) => ({ id: `lost.${at}`, zone }))])
+  const inner = innerOf(text)
+  const whole = parseExpression(inner ?? text, { zones, isPartial: true })
+  const left = among(inner === undefined ? whole : dual(whole), (id) => layout.replicas.includes(id))
+  return left && unambiguous(normalised(left))
 }
 
 /** The quorum of a canonical text for one preference list. */
@@ -144,7 +167,7 @@ function innerOf(text: string): string | undefined {
   return /^\s*dual\s+of\s*\(([^]*)\)\s*$/.exec(text)?.[1]
 }
 
-function optionsOf(replicas: readonly ZonedReplica[]): ParseOptions {
+function optionsOf(replicas: readonly ZonedReplica[]): { nodes: string[]; zones: Record<string, string[]> } {
   const zones: Record<string, string[]> = Object.create(null) as Record<string, string[]>
   for (const { id, zone } of replicas) if (zone !== '') (zones[zone] ??= []).push(id)
   return { nodes: replicas.map(({ id }) => id), zones }

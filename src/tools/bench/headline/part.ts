@@ -1,11 +1,20 @@
-/** The headline of the benchmark: one table and one picture of what seven settings cost, and what they give. */
+/** The headline of the benchmark: a table and a picture of what six settings cost and give, and the table of home-region.ts. */
 import type { MapOptions } from '../../../api/maps/map.ts'
-import { hasPercentile } from '../../../core/base/share-interval.ts'
-import type { Latencies } from '../harness/latency-recorder.ts'
-import { TOO_FEW } from '../matrix/figures.ts'
+import { withWorlds, type RunWorld } from '../../virtual/world.ts'
 import type { Plot } from '../report/plot.ts'
 import type { Part, Section } from '../report/section.ts'
-import { PAUSE_MS_MAX, REGIONS, REQUESTS, trialOf, type Served, type Trial } from './trial.ts'
+import { failuresIn, msText, servedText, timesText, unfinishedIn } from './cells.ts'
+import { homeSection, homeSettings, homeTrial, type HomeResult } from './home-region.ts'
+import {
+  ATLANTIC,
+  PAUSE_MS_MAX,
+  profileOf,
+  servedDespite,
+  visitsOf,
+  type Plan,
+  type Served,
+  type Visits,
+} from './trial.ts'
 
 const SETTINGS: Readonly<Record<string, MapOptions<number>>> = {
   'R = 1, W = 1': { r: 1, w: 1 },
@@ -13,38 +22,76 @@ const SETTINGS: Readonly<Record<string, MapOptions<number>>> = {
   'default: R = 2, W = 2': {},
   'fast reads: R = 1, W = 3': { r: 1, w: 3 },
   'fast writes: R = 3, W = 1': { r: 3, w: 1, readFirst: false },
-  'quorum set': { read: 'dublin or frankfurt', write: 'dublin and frankfurt' },
   CP: { mode: 'cp' },
 }
 
-export interface HeadlineResult extends Trial {
+const USUAL_READ_PERCENT = 50
+
+export interface HeadlineResult extends Visits, Pick<Plan, 'options' | 'roundTripsMs' | 'readPercent'> {
   readonly name: string
-  readonly options: MapOptions<number>
+  /** What the other processes are served while one is dead. */
+  readonly withReplicaDown: Served
+  /** What a process is served while it is cut off from the others. */
+  readonly inMinority: Served
 }
 
 export const headline: Part = {
   name: 'headline',
-  about: 'one table of latency beside consistency for seven settings, in virtual time',
+  about: 'two tables of latency beside consistency, in virtual time: six settings, and a home region',
   estimateMs: async () => 10_000,
-  run: async ({ seed }, progress, watcher) => {
+  run: async ({ seed, matrix }, progress, watcher) => {
     const signal = watcher?.signal
-    const results: HeadlineResult[] = []
-    progress.part('headline', Object.keys(SETTINGS).length)
+    const { roundTripsMs = ATLANTIC, load: { readPercent = USUAL_READ_PERCENT } = {} } = matrix
+    const shared = { roundTripsMs, readPercent, seed, signal }
+    const [results, atHome] = [[] as HeadlineResult[], [] as HomeResult[]]
+    const ofHome = Object.entries(homeSettings(readPercent))
+    progress.part('headline', Object.keys(SETTINGS).length + ofHome.length)
     for (const [name, options] of Object.entries(SETTINGS)) {
       progress.step(name)
-      results.push({ name, options, ...(await trialOf({ options, seed, signal })) })
+      results.push(await trialOf(name, { ...shared, options, zones: profileOf(roundTripsMs).zones }))
+      if (signal?.aborted === true) return [headlineSection(results)]
+    }
+    for (const [name, options] of ofHome) {
+      progress.step(name)
+      atHome.push(await homeTrial(name, { ...shared, options }))
       if (signal?.aborted === true) break
     }
-    return [headlineSection(results)]
+    return [headlineSection(results), homeSection(atHome)]
   },
 }
 
+function trialOf(name: string, plan: Plan): Promise<HeadlineResult> {
+  const { options, roundTripsMs, readPercent } = plan
+  return withWorlds(async (runWorld) => ({
+    name,
+    options,
+    roundTripsMs,
+    readPercent,
+    withReplicaDown: await worstServed('dead', plan, runWorld),
+    inMinority: await worstServed('partition', plan, runWorld),
+    ...(await visitsOf(plan, runWorld)),
+  }))
+}
+
+/** The fault hits each replica in turn. */
+async function worstServed(trouble: 'dead' | 'partition', plan: Plan, runWorld: RunWorld): Promise<Served> {
+  const all: Served[] = []
+  for (const victim of plan.zones.keys()) {
+    const served = await servedDespite({ trouble, victims: [victim] }, plan, runWorld)
+    all.push(...served.filter((_, at) => (at === victim) === (trouble === 'partition')))
+  }
+  const ofAll = (side: keyof Served): number => Number(all.every((served) => served[side] === 1))
+  return { reads: ofAll('reads'), writes: ofAll('writes') }
+}
+
 export function headlineSection(results: readonly HeadlineResult[]): Section {
+  const [{ roundTripsMs, readPercent }] = results as readonly [HeadlineResult]
+  const { title, about } = profileOf(roundTripsMs)
   return {
     part: 'headline',
     title: 'What each setting costs, and what it gives',
     lead: [
-      `Three simulated processes run in ${REGIONS.title}, with ${REGIONS.about}, and each request reads and ` +
+      `Three simulated processes run in ${title}, with ${about}, and each request reads and ` +
         `then writes a key that the request before it wrote through another process, at most ${PAUSE_MS_MAX} ms earlier.`,
     ],
     columns: [
@@ -67,53 +114,42 @@ export function headlineSection(results: readonly HeadlineResult[]): Section {
       return { name, cells, figures: { ...result } }
     }),
     notes: [
-      ...results
-        .filter(({ read }) => read.samples < REQUESTS)
-        .map(({ name, read }) => `The row "${name}" is unfinished: it has ${read.samples} of ${REQUESTS} requests.`),
-      'A read that finds an old copy can take a second round trip to repair it.',
+      ...unfinishedIn(results),
+      ...(readPercent === USUAL_READ_PERCENT
+        ? []
+        : [
+            `${readPercent} % of the calls are reads, since requests leave the rarer call out at random. The mean call takes ${results.map(({ name, meanUs }) => `${msText(meanUs)} ms (${name.replace(/:.*/, '')})`).join(', ')}.`,
+          ]),
       'Fast writes skip a read that would precede them (`readFirst: false`). So a write can lose to an earlier one from a process whose clock is ahead, and reads would then be stale. That is why their row does not say "never".',
-      'The quorum set writes to `dublin and frankfurt`, and reads from `dublin or frankfurt`.',
       'Only CP rules out that two conflicting updates both succeed.',
       'The last two columns show the worst choice of replica. In a fleet with discovery, fast reads fail on the minority side too, unless they name the level `one`.',
     ],
-    plots: [pictureOf(results)],
-    failures: results
-      .filter(({ isStrict, staleReads }) => isStrict && staleReads > 0)
-      .map(({ name }) => `The store broke a guarantee, fresh reads: ${name}`),
+    plots: [pictureOf(title, results)],
+    failures: failuresIn(results),
   }
 }
 
-/** Computing takes no virtual time, so fractions of a millisecond would mean nothing. */
-function timesText({ samples, p50Us, p99Us }: Latencies): string {
-  const text = (us: number): string => (us < 1000 ? '<1' : (us / 1000).toFixed(0))
-  return `${text(p50Us)} / ${hasPercentile(samples, 0.99) ? text(p99Us) : TOO_FEW} ms`
+function staleText({ isStrict, staleReads, read }: Visits): string {
+  if (isStrict && staleReads === 0) return 'never'
+  return `${Number(((100 * staleReads) / Math.max(1, read.samples)).toPrecision(2))} %`
 }
 
-function staleText({ isStrict, staleReads, read }: Trial): string {
-  return isStrict && staleReads === 0 ? 'never' : `${Number(((100 * staleReads) / read.samples).toPrecision(2))} %`
-}
-
-function servedText({ reads, writes }: Served): string {
-  if (reads === writes) return reads ? 'works' : 'all calls fail'
-  return reads ? 'writes fail' : 'reads fail'
-}
-
-function pictureOf(results: readonly HeadlineResult[]): Plot {
+function pictureOf(regions: string, results: readonly HeadlineResult[]): Plot {
   const series = (name: string, goesOn: boolean): Plot['series'][number] => ({
     name,
     style: 'points',
     points: results
-      .filter(({ withReplicaDown: { reads, writes } }) => (reads && writes) === goesOn)
+      .filter(({ withReplicaDown: { reads, writes } }) => (reads === 1 && writes === 1) === goesOn)
       .map(({ name: label, requestUs, staleReads, read }) => ({
         x: requestUs / 1000,
-        y: staleReads / read.samples,
+        y: staleReads / Math.max(1, read.samples),
         label: label.replace(/:.*/, ''),
       })),
   })
   return {
-    title: `Latency against staleness: ${REGIONS.title}`,
+    title: `Latency against staleness: ${regions}`,
     about: 'Each point is a setting. Further left is faster, and further down is fresher.',
-    x: { label: 'mean time of a request with one read and one write', scale: 'linear', unit: 'ms' },
+    x: { label: 'mean time of a request', scale: 'linear', unit: 'ms' },
     y: { label: 'stale reads', scale: 'linear', unit: 'share' },
     series: [
       series('works while a replica is down', true),

@@ -5,7 +5,7 @@
  */
 import type { MapOptions, ReplicatedMap } from '../../../api/maps/map.ts'
 import { Random } from '../../../core/base/random.ts'
-import { withWorlds, type RunWorld, type VirtualWorld } from '../../virtual/world.ts'
+import type { RunWorld, VirtualWorld } from '../../virtual/world.ts'
 import { nowNs } from '../harness/caller.ts'
 import { LatencyRecorder, type Latencies } from '../harness/latency-recorder.ts'
 import { TIMING } from '../harness/station.ts'
@@ -19,57 +19,64 @@ const REQUESTS_OF_VISITOR = 40
 export const REQUESTS: number = VISITORS * REQUESTS_OF_VISITOR
 /** The time after which every process has noticed a fault. */
 const NOTICED_MS = 4 * TIMING.heartbeatMs
+/** So many keys are tried after a fault, since not all have the same replicas. */
+const TRIED_KEYS = 12
 
-const REPLICAS = ['dublin', 'frankfurt', 'virginia']
+/** In milliseconds: between Dublin and Frankfurt, and from each of them to Virginia. */
+export type RoundTrips = readonly [number, number, number]
 
-/** The round trips are those between three regions of AWS. docs/reference/benchmarks.md names their source. */
-export const REGIONS: Profile = {
-  name: 'atlantic',
-  title: 'Dublin, Frankfurt and Virginia',
-  about: 'round trips of 20, 81 and 89 ms',
-  zones: ['ie', 'de', 'us'],
-  nearMs: 0.25,
-  farMs: 0,
-  farMsBetween: { 'de ie': 20 / 2, 'ie us': 81 / 2, 'de us': 89 / 2 },
-  flushMs: 0.5,
+/** Those between three regions of AWS. docs/reference/benchmarks.md names their source. */
+export const ATLANTIC: RoundTrips = [20, 81, 89]
+
+export function profileOf([near, fromDublin, fromFrankfurt]: RoundTrips): Profile {
+  return {
+    name: 'atlantic',
+    title: 'Dublin, Frankfurt and Virginia',
+    about: `round trips of ${near}, ${fromDublin} and ${fromFrankfurt} ms`,
+    zones: ['dublin', 'frankfurt', 'virginia'],
+    nearMs: 0.25,
+    farMs: 0,
+    farMsBetween: {
+      'dublin frankfurt': near / 2,
+      'dublin virginia': fromDublin / 2,
+      'frankfurt virginia': fromFrankfurt / 2,
+    },
+    flushMs: 0.5,
+  }
 }
 
-/** The calls that succeed, whichever replica the fault hits. */
-export interface Served {
-  readonly reads: boolean
-  readonly writes: boolean
-}
-
-interface Visits {
-  readonly read: Latencies
-  readonly write: Latencies
-  /** The mean time of a read and a write together. */
-  readonly requestUs: number
-  readonly staleReads: number
-  /** Whether all receipts have said `strict`, which rules stale reads out. */
-  readonly isStrict: boolean
-}
-
-export interface Trial extends Visits {
-  /** What the other processes are served while one is dead. */
-  readonly withReplicaDown: Served
-  /** What a process is served while it is cut off from the others. */
-  readonly inMinority: Served
-}
-
-interface Plan {
+export interface Plan {
   readonly options: MapOptions<number>
+  /** The zone of each replica. Their ids are a, b, c and so on. */
+  readonly zones: readonly string[]
+  readonly roundTripsMs: RoundTrips
+  readonly readPercent: number
   readonly seed: number
   /** Ends the visits early. Each visitor still makes one request. */
   readonly signal: AbortSignal | undefined
 }
 
-export function trialOf(plan: Plan): Promise<Trial> {
-  return withWorlds(async (runWorld) => ({
-    withReplicaDown: await servedDespite('dead', plan, runWorld),
-    inMinority: await servedDespite('partition', plan, runWorld),
-    ...(await runWorld(plan.seed, async (world) => visit(await openSite(world, plan, 'none'), plan))),
-  }))
+/** The calls of some processes. */
+export interface Times {
+  readonly read: Latencies
+  readonly write: Latencies
+  readonly meanUs: number
+}
+
+export interface Visits extends Times {
+  readonly requests: number
+  /** The mean time of a request. */
+  readonly requestUs: number
+  readonly staleReads: number
+  /** Whether all receipts have said `strict`, which rules stale reads out. */
+  readonly isStrict: boolean
+  readonly byZone: Readonly<Record<string, Times>>
+}
+
+/** The shares of the calls that succeed. */
+export interface Served {
+  readonly reads: number
+  readonly writes: number
 }
 
 interface Site extends Pick<Lab, 'sleep' | 'faults'> {
@@ -77,18 +84,20 @@ interface Site extends Pick<Lab, 'sleep' | 'faults'> {
   readonly maps: readonly ReplicatedMap<number>[]
 }
 
+const idAt = (at: number): string => String.fromCharCode(97 + at)
+
 async function openSite(
   world: VirtualWorld,
-  { options }: Plan,
+  { options, zones, roundTripsMs }: Plan,
   trouble: Situation['trouble'],
-  victims: readonly string[] = [],
+  victims: readonly number[] = [],
 ): Promise<Site> {
   const situation = SITUATIONS.find((one) => one.trouble === trouble) as Situation
-  const setting = { replicas: REPLICAS.length, named: REPLICAS }
+  const setting = { replicas: zones.length, zones }
   const { stores, sleep, faults } = await openLab(
     world,
-    { setting, profile: REGIONS, situation, caller: 'node' },
-    { victims },
+    { setting, profile: profileOf(roundTripsMs), situation, caller: 'node' },
+    { victims: victims.map(idAt) },
   )
   const maps = stores.map((store) => store.map<number>('sessions', options))
   for (const map of maps) await map.set('known', 0)
@@ -96,51 +105,80 @@ async function openSite(
   return { maps, sleep, faults }
 }
 
-async function visit({ maps, sleep }: Site, { seed, signal }: Plan): Promise<Visits> {
-  const random = new Random(seed)
-  const [reads, writes] = [new LatencyRecorder(), new LatencyRecorder()]
-  const sums = { us: 0, staleReads: 0, isStrict: true }
-  const timed = async <T>(recorder: LatencyRecorder, call: () => Promise<T>): Promise<T> => {
-    const startNs = nowNs()
-    const result = await call()
-    const us = (nowNs() - startNs) / 1000
-    recorder.record(us)
-    sums.us += us
-    return result
+class Stopwatch {
+  readonly #recorders = { read: new LatencyRecorder(), write: new LatencyRecorder() }
+  us = 0
+
+  record(side: 'read' | 'write', us: number): void {
+    this.#recorders[side].record(us)
+    this.us += us
   }
-  const browse = async (visitor: number, draws: Random): Promise<void> => {
-    const key = `visitor-${visitor}`
-    let at = visitor % maps.length
-    await maps[at]?.set(key, 0)
-    for (let written = 0; written < REQUESTS_OF_VISITOR; written++) {
-      await sleep(PAUSE_MS_MAX * draws.fraction())
-      at = (at + 1 + Math.floor((maps.length - 1) * draws.fraction())) % maps.length
-      const map = maps[at] as ReplicatedMap<number>
-      const { value, receipt } = await timed(reads, () => map.details(key))
-      const { strict } = await timed(writes, () => map.set(key, written + 1))
-      if (value !== written) sums.staleReads++
-      sums.isStrict &&= receipt.strict && strict
-      if (signal?.aborted === true) return
-    }
+
+  get times(): Times {
+    const { read, write } = this.#recorders
+    return { read: read.summary(), write: write.summary(), meanUs: this.us / (read.samples + write.samples) }
   }
-  await Promise.all(Array.from({ length: VISITORS }, (_, visitor) => browse(visitor, random.fork())))
-  const { us, staleReads, isStrict } = sums
-  return { read: reads.summary(), write: writes.summary(), requestUs: us / reads.samples, staleReads, isStrict }
 }
 
-async function servedDespite(trouble: 'dead' | 'partition', plan: Plan, runWorld: RunWorld): Promise<Served> {
-  const served = { reads: true, writes: true }
-  for (const victim of REPLICAS) {
-    await runWorld(plan.seed, async (world) => {
-      const { maps, sleep, faults } = await openSite(world, plan, trouble, [victim])
-      await faults[trouble]()
-      await sleep(NOTICED_MS)
-      for (const map of maps.filter((_, at) => (REPLICAS[at] === victim) === (trouble === 'partition'))) {
-        const [read, write] = await Promise.allSettled([map.get('known'), map.set('new', 1)])
-        served.reads &&= read.status === 'fulfilled'
-        served.writes &&= write.status === 'fulfilled'
+/** With as many reads as writes, each request makes both. Otherwise some requests leave the rarer call out. */
+export function visitsOf(plan: Plan, runWorld: RunWorld): Promise<Visits> {
+  const { seed, signal, zones, readPercent } = plan
+  return runWorld(seed, async (world) => {
+    const { maps, sleep } = await openSite(world, plan, 'none')
+    const random = new Random(seed)
+    const [all, byZone] = [new Stopwatch(), new Map(zones.map((zone) => [zone, new Stopwatch()]))]
+    const sums = { requests: 0, staleReads: 0, isStrict: true }
+    const timed = async <T>(side: 'read' | 'write', at: number, call: () => Promise<T>): Promise<T> => {
+      const startNs = nowNs()
+      const result = await call()
+      for (const watch of [all, byZone.get(zones[at] as string)]) watch?.record(side, (nowNs() - startNs) / 1000)
+      return result
+    }
+    const browse = async (visitor: number, draws: Random): Promise<void> => {
+      const key = `visitor-${visitor}`
+      const makes = (percent: number): boolean => percent >= 50 || draws.chance(percent / (100 - percent))
+      let [at, written] = [visitor % maps.length, 0]
+      await maps[at]?.set(key, written)
+      for (let request = 0; request < REQUESTS_OF_VISITOR; request++) {
+        await sleep(PAUSE_MS_MAX * draws.fraction())
+        at = (at + 1 + Math.floor((maps.length - 1) * draws.fraction())) % maps.length
+        const map = maps[at] as ReplicatedMap<number>
+        const read = makes(readPercent) ? await timed('read', at, () => map.details(key)) : undefined
+        if (read !== undefined && read.value !== written) sums.staleReads++
+        const write = makes(100 - readPercent) ? await timed('write', at, () => map.set(key, ++written)) : undefined
+        sums.isStrict &&= read?.receipt.strict !== false && write?.strict !== false
+        sums.requests++
+        if (signal?.aborted === true) return
       }
-    })
-  }
-  return served
+    }
+    await Promise.all(Array.from({ length: VISITORS }, (_, visitor) => browse(visitor, random.fork())))
+    const ofZones = Object.fromEntries([...byZone].map(([zone, { times }]) => [zone, times]))
+    return { ...all.times, ...sums, requestUs: all.us / sums.requests, byZone: ofZones }
+  })
+}
+
+/** What each process is served after these replicas were killed, or cut off from the others. A dead one is served nothing. */
+export function servedDespite(
+  { trouble, victims }: { readonly trouble: 'dead' | 'partition'; readonly victims: readonly number[] },
+  plan: Plan,
+  runWorld: RunWorld,
+): Promise<readonly Served[]> {
+  return runWorld(plan.seed, async (world) => {
+    const { maps, sleep, faults } = await openSite(world, plan, trouble, victims)
+    await faults[trouble]()
+    await sleep(NOTICED_MS)
+    const shareOf = async (call: (key: number) => Promise<unknown>): Promise<number> => {
+      const outcomes = await Promise.allSettled(Array.from({ length: TRIED_KEYS }, (_, key) => call(key)))
+      return outcomes.filter(({ status }) => status === 'fulfilled').length / TRIED_KEYS
+    }
+    const served: Served[] = []
+    for (const [at, map] of maps.entries()) {
+      if (trouble === 'dead' && victims.includes(at)) served.push({ reads: 0, writes: 0 })
+      else {
+        const reads = await shareOf((key) => map.get(`old-${key}`))
+        served.push({ reads, writes: await shareOf((key) => map.set(`new-${at}-${key}`, 1)) })
+      }
+    }
+    return served
+  })
 }

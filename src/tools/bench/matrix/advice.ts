@@ -4,6 +4,7 @@
 import { USUAL_COPIES } from '../../../core/model/options/quorum-options.ts'
 import { alterCommandText, handleOptionsText } from '../../../core/model/options/ways-to-tune.ts'
 import type { Level } from '../../../core/model/quorum/level.ts'
+import { dualText, isExpression } from '../../../core/model/quorum/quorum-text.ts'
 import { lowest } from '../harness/intervals.ts'
 import { span, type Row, type Section } from '../report/section.ts'
 import { failedOf, lostOf, shareText, shortSpan } from './figures.ts'
@@ -76,7 +77,9 @@ function adoptionOf({ call, options, n }: CellResult): { readonly code: string; 
   if (mode === 'cp')
     return { code: `store.${call}`, note: 'An AP map cannot become a CP map, so that takes a new name.' }
   const kind = conflicts === 'lww' ? "The map has to be created with conflicts: 'lww'. " : ''
-  const quorums = { read: (read ?? 'quorum') as Level, write: (write ?? 'quorum') as Level }
+  // A map derives the side that is left out from an expression. A handle and `alter` would keep the map's own.
+  const besides = (other: unknown): Level => (isExpression(other) ? dualText(other) : 'quorum')
+  const quorums = { read: (read ?? besides(write)) as Level, write: (write ?? besides(read)) as Level }
   const isSloppy = sloppy === true || undefined
   const alter = alterCommandText('NAME', { n, ...quorums, sloppy: isSloppy })
   const isMap = call.startsWith('map')

@@ -81,6 +81,11 @@ export const BENCH_OPTIONS: SettingTable = {
     multiple: true,
     help: "ycsb-a to ycsb-f (YCSB's mixes of calls, on 1000 keys), hot-key, carts",
   },
+  'round-trips': {
+    value: 'MS',
+    multiple: true,
+    help: 'for the headline: Dublin to Frankfurt, Dublin to Virginia, Frankfurt to Virginia; 20,81,89 by default',
+  },
   'profile-file': { value: 'FILE', help: 'your own latencies, as quorate predict --file reads them' },
   'profile-name': { value: 'NAME', help: 'a profile of that file, if it has several' },
   replay: {
@@ -92,6 +97,8 @@ export const BENCH_OPTIONS: SettingTable = {
 const RUNS_MAX = 100_000
 const ALL = 'all'
 const COPIES_MAX = 15
+/** The first call of a map takes several round trips within its timeout. */
+const ROUND_TRIP_MS_MAX = 350
 const DURATION_SECONDS_MAX = 3_600
 const DATA_BYTES_MAX = 2 ** 28
 
@@ -99,9 +106,13 @@ const SIMULATED = ['answer', 'matrix']
 /** The parts that can honour each of these flags. */
 const TAKEN_BY: readonly (readonly [flags: readonly string[], parts: readonly string[]])[] = [
   [
-    [...Object.keys({ ...QUESTION_OPTIONS, ...LOAD_OPTIONS }), 'settings', 'workloads', 'caller'],
+    [...Object.keys({ ...QUESTION_OPTIONS, ...LOAD_OPTIONS }), 'settings', 'workloads', 'caller'].filter(
+      (flag) => flag !== 'read-percent',
+    ),
     [...SIMULATED, 'real', CLUSTER_PART],
   ],
+  [['read-percent'], ['headline', ...SIMULATED, 'real', CLUSTER_PART]],
+  [['round-trips'], ['headline']],
   [['situations'], [...SIMULATED, 'real']],
   [['profiles'], SIMULATED],
   [['profile-file'], [...SIMULATED, 'prediction']],
@@ -121,7 +132,8 @@ export function planOf(
   const has = (table: SettingTable): boolean => Object.keys(table).some((flag) => given.has(flag))
   const question = has(QUESTION_OPTIONS) ? questionOf(given) : undefined
   const load = has(LOAD_OPTIONS) ? loadOf(given) : undefined
-  const running = partsOf(only ?? ((question ?? load) && ['answer']), parts)
+  const implied = given.has('round-trips') ? ['headline'] : (question ?? load) && ['answer']
+  const running = partsOf(only ?? implied, parts)
   for (const [flags, takers] of TAKEN_BY) {
     const flag = flags.find((name) => given.has(name))
     if (flag === undefined || running.some((part) => takers.includes(part))) continue
@@ -145,6 +157,7 @@ export function planOf(
       workloads: names(given, 'workloads'),
       profileFile,
       profileName,
+      roundTripsMs: roundTripsOf(given),
       runs: wholeNumber(given, 'runs', { min: 1, max: RUNS_MAX }),
     },
   }
@@ -161,6 +174,18 @@ export function chosenFor({ only, matrix }: Scale): MatrixOptions {
     workloads: undefined,
     profiles: profiles?.length === 1 ? profiles : undefined,
   }
+}
+
+/** One number stands for all three. */
+function roundTripsOf(given: Settings): MatrixOptions['roundTripsMs'] {
+  const texts = names(given, 'round-trips')
+  if (texts === undefined) return undefined
+  if (texts.length !== 1 && texts.length !== 3)
+    throw new UsageError('--round-trips takes one number or three, such as 20,81,89')
+  const [first = 0, second = first, third = first] = texts.map((text) =>
+    numberIn(text, 'round-trips', { min: 1, max: ROUND_TRIP_MS_MAX }),
+  )
+  return [first, second, third]
 }
 
 function questionOf(given: Settings): Question {

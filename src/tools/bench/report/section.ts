@@ -46,6 +46,8 @@ export interface MatrixOptions {
   readonly profileFile?: string | undefined
   /** The profile to take from that file, if it has several. */
   readonly profileName?: string | undefined
+  /** For the headline, in milliseconds: between Dublin and Frankfurt, and from each of them to Virginia. */
+  readonly roundTripsMs?: readonly [number, number, number] | undefined
   /** Runs of each cell. */
   readonly runs?: number | undefined
 }

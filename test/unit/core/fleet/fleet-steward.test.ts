@@ -198,7 +198,7 @@ test.for<[string, Watched, Partial<Member>]>([
   ['it is back, and recovers', { rests: 'a', refusing: 'a' }, { intent: 'rests' }],
   ['an operator removes it', { leaving: 'a' }, { isLeaving: true }],
   ['its disk is full', { isDiskFull: true }, { isUnfit: true }],
-  ['a holder has another zone', { presence: { zone: 'east' } }, { isUnfit: true }],
+  ['a holder has another zone', { presence: { zone: 'east' } }, { wantedZone: 'east' }],
   ['the only holder has another zone', { holders: 'a', presence: { zone: 'east' } }, { zone: 'east' }],
 ])('the record of its own process: %s', ([, given, member]) => {
   expect(stewardOf(given).withPresence().members[0]).toEqual({ id: 'a', zone: '', ...member })

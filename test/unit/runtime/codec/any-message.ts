@@ -457,7 +457,19 @@ const newWrite = fc
 
 export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneof(
   { arbitrary: anySubmit, weight: 2 },
-  fc.record({ kind: kind('read-many'), ...batchHead, digest: fc.boolean(), entries: entriesOf(fc.record({ key })) }),
+  fc
+    .tuple(
+      fc.record({ kind: kind('read-many'), ...batchHead }),
+      fc.oneof(
+        fc.record({ digest: fc.boolean(), entries: entriesOf(fc.record({ key })) }),
+        fc.record({
+          digest: fc.constant(true),
+          hasHeld: fc.constant(true),
+          entries: entriesOf(fc.record({ key, held: whole })),
+        }),
+      ),
+    )
+    .map(([one, other]) => ({ ...one, ...other })),
   fc.record({
     kind: kind('write-many'),
     ...batchHead,
@@ -489,7 +501,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
     state,
     next: fc.option(ballot, { nil: undefined }),
   }),
-  fc.record({ kind: kind('read-register'), ...head, keyspace: whole, key, recoveryEpochs, digest: fc.boolean() }),
+  withWanted(fc.record({ kind: kind('read-register'), ...head, keyspace: whole, key, recoveryEpochs })),
   fc.record({
     kind: kind('watch'),
     ...head,
@@ -500,7 +512,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
     since: whole,
     waits: fc.boolean(),
   }),
-  fc.record({ kind: kind('read'), ...head, keyspace: whole, key, digest: fc.boolean() }),
+  withWanted(fc.record({ kind: kind('read'), ...head, keyspace: whole, key })),
   fc.record({ kind: kind('write'), ...head, ...sent, keyspace: whole, key, record: anyRecord }),
   fc.record({
     kind: kind('write'),
@@ -788,3 +800,9 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
 )
 
 export const anyMessage: fc.Arbitrary<WireMessage> = fc.oneof(anyRequest, anyAnswer)
+
+/** A read of one key, with each of the three things that it can ask for. */
+function withWanted<Read>(read: fc.Arbitrary<Read>): fc.Arbitrary<Read & { digest: boolean; held?: number }> {
+  const wanted = fc.oneof(fc.record({ digest: fc.boolean() }), fc.record({ digest: fc.constant(true), held: whole }))
+  return fc.tuple(read, wanted).map(([one, other]) => ({ ...one, ...other }))
+}

@@ -144,6 +144,14 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
   ],
   [{ kind: 'read', ...HEAD, ...KEY, digest: true }, '01 000000000000f03f 02 0000000000000040 01006b 01'],
   [
+    { kind: 'read', ...HEAD, ...KEY, digest: true, held: 1 },
+    '01 000000000000f03f 02 0000000000000040 01006b 02 000000000000f03f',
+  ],
+  [
+    { kind: 'read-many', ...HEAD, keyspace: 2, digest: true, hasHeld: true, entries: [{ key: 'k', held: 1 }] },
+    '8d 000000000000f03f 02 0000000000000040 02 01 01006b 000000000000f03f',
+  ],
+  [
     { kind: 'read-many', ...HEAD, keyspace: 2, digest: true, entries: [{ key: 'k' }, { key: 'l' }] },
     '8d 000000000000f03f 02 0000000000000040 01 02 01006b 01006c',
   ],
