@@ -205,6 +205,15 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} could not read records from its disk'
           runbook: docs/operate/runbook.md#damaged-records
+      - alert: QuorateSplitFleet
+        # Before the two have met.
+        expr: max(quorate_cluster_created_seconds) != min(quorate_cluster_created_seconds)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The processes of the fleet are in more than one cluster
+          runbook: docs/operate/runbook.md#two-clusters
       - alert: QuorateTwoClusters
         # Until the process starts again: the writes of the other cluster are not merged.
         expr: quorate_rival_clusters_total > 0

@@ -1,4 +1,6 @@
-# Three replicas on one machine. In this folder of a clone: QUORATE_SECRET=… docker compose up --build
+# Three replicas on one machine. In this folder of a clone:
+#   echo QUORATE_FIRST_START=$(date +%F) > .env    # once: the only day on which they may begin without data
+#   QUORATE_SECRET=… docker compose up --build
 # Each has a named volume, so `docker compose down` keeps the data. `down --volumes` deletes it.
 # The image runs as user 1000. If an earlier image has written a volume as root, stop that replica and run once:
 #   docker compose run --rm --user root --entrypoint chown one -R 1000:1000 /data
@@ -8,6 +10,7 @@ x-replica: &replica
     --cluster shop --size 3 --discover quorate:7101 --listen 0.0.0.0:7101 --http 0.0.0.0:7201 --http-auth --data /data
   environment:
     QUORATE_SECRET: ${QUORATE_SECRET:?}
+    QUORATE_FIRST_START: ${QUORATE_FIRST_START:?give the day of the first start, such as 2027-01-31}
   networks:
     default: { aliases: [quorate] }
   healthcheck:

@@ -1,5 +1,5 @@
 # Three replicas with a volume each: the recommended way.
-# First: kubectl create secret generic quorate --from-literal=secret=$(openssl rand -base64 24)
+# First: kubectl create secret generic quorate --from-literal=secret=$(openssl rand -base64 24) --from-literal=first-start=$(date +%F)
 apiVersion: v1
 kind: Service
 metadata:
@@ -53,6 +53,9 @@ spec:
           env:
             - name: QUORATE_SECRET
               valueFrom: { secretKeyRef: { name: quorate, key: secret } }
+            # The only day on which pods may begin without data.
+            - name: QUORATE_FIRST_START
+              valueFrom: { secretKeyRef: { name: quorate, key: first-start } }
           # A replica with 2 GB of data stays under 300 MB; the rest is for caches and bursts.
           # There is no processor limit, since a throttled replica looks like a failed one.
           resources:

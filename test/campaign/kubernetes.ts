@@ -66,7 +66,14 @@ class Workload {
       'pod-security.kubernetes.io/warn': 'restricted',
     }
     await this.#api.call('POST', '/api/v1/namespaces', { metadata: { name: this.#kind, labels } })
-    await this.#kubectl('create', 'secret', 'generic', 'quorate', `--from-literal=secret=${SECRET}`)
+    await this.#kubectl(
+      'create',
+      'secret',
+      'generic',
+      'quorate',
+      `--from-literal=secret=${SECRET}`,
+      `--from-literal=first-start=${new Date().toISOString().slice(0, 10)}`,
+    )
     await this.#kubectl(
       'apply',
       '-f',

@@ -51,6 +51,7 @@ export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
   const dice = new Dice(seed)
   if (style === 'in-turn') return { style, seed, ...inTurn(dice) }
   if (seed % 5 === 3) return { style, seed, ...underLoad(dice) }
+  if (seed % 10 === 4) return { style, seed, ...ofStarts(dice) }
   const drawn = seed % 10 === 2 || seed % 10 === 6 ? overZones(dice) : overlapping(dice)
   return {
     style,
@@ -112,16 +113,17 @@ function overlapping(dice: Dice): Omit<Overlapping, 'seed'> {
 function overZones(dice: Dice): Omit<Overlapping, 'seed'> {
   const pods = dice.oneIn(15) ? 9 : dice.one(2, 3, 3, 4, 4, 5, 6, 6)
   const hasLateZones = dice.oneIn(4)
-  const setting: Setting = {
+  const drawn: Setting = {
     storage: dice.one('volume', 'volume', 'volume', 'ephemeral'),
     pods,
-    opensEarly: true,
     isTuned: true,
     ...(hasLateZones ? { hasLateZones } : { hasZones: true }),
     ...(!dice.oneIn(3) && { regionMs: dice.one(10, 40) }),
     ...(dice.oneIn(6) ? { size: Math.min(pods, 3) } : dice.oneIn(4) && { isOrdered: true }),
     ...(dice.oneIn(6) && { hasClient: true }),
   }
+  // The holders of a fleet with spares can lack a zone, which is refused until a spare has named it (docs/guide/regions.md).
+  const setting = { ...drawn, ...((drawn.size ?? pods) === pods && { opensEarly: true }) }
   const setOf = (): MapPlan => {
     const [n, set] = [dice.one(3, 6, 6, 9), dice.pick(Object.keys(ZONE_SETS))]
     // A fleet that has its `n` members refuses a zone that none of them names.
@@ -147,6 +149,48 @@ function overZones(dice: Dice): Omit<Overlapping, 'seed'> {
   })
   const steps = [...events, ...callsOf(dice, { setting, maps, events }), ...streamOf(dice, maps, events)]
   return { setting, maps, steps }
+}
+
+/** A fleet on volumes whose processes find no cluster at their start, or two. At most one volume is replaced. */
+function ofStarts(dice: Dice): Omit<Overlapping, 'seed'> {
+  const hasStrays = dice.oneIn(4)
+  const { ageMs: _, hasShortGrace: __, hasClient: ___, bytesPerMs: ____, ...drawn } = recommendedOf(dice)
+  const setting: Setting = {
+    ...drawn,
+    ...(dice.oneIn(2) && { hasFirstStart: true }),
+    ...(hasStrays && { strays: drawn.size ?? dice.one(1, 3, 3, 4), ageMs: 310_000 }),
+  }
+  const [at, atMs] = [dice.below(setting.pods), 2_000]
+  const hiding = {
+    kind: dice.one('partial DNS', 'partial DNS', 'firewall'),
+    at,
+    forMs: dice.one(20_000, 80_000),
+    atMs,
+  } as const
+  const cold = {
+    kind: 'cold restart',
+    at,
+    forMs: dice.one(0, 10_000, 10_000, 40_000),
+    drops: dice.one(0, 1, 1, 1),
+    atMs,
+  } as const
+  const strays = { kind: 'stray volumes', at: dice.below(4), forMs: 60_000, atMs } as const
+  const events: Timed[] = hasStrays
+    ? [
+        { ...strays, ...(dice.oneIn(2) && { flaw: 'late network' }) },
+        { kind: dice.one('stop', 'crash', 'rollout'), at, forMs: 3_000, atMs: dice.below(40_000) },
+      ]
+    : dice.one<Timed[]>([cold], [cold], [hiding, cold], [hiding, { kind: 'lost disk', at, forMs: 1_000, atMs: 3_000 }])
+  const maps = { p: { mode: 'ap' }, q: { mode: 'cp' } } as const
+  const first = Object.keys(maps).map((map): Step => ({
+    kind: 'set',
+    by: 0,
+    map,
+    keys: times(4, (key) => `${map}-first${key}`),
+    atMs: 0,
+  }))
+  const steps = [...first, ...events, ...callsOf(dice, { setting, maps, events })]
+  return { setting, maps, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
 }
 
 /** Each call writes or reads keys of its own at a set, or at a level above that of its map. Several keys have several lists. */

@@ -5,9 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { QuorateError } from '../../src/index.ts'
 import { idOf, zoneOf, type Pod } from './platform/pods.ts'
 import type { Event } from './plan.ts'
+import { mountStrays } from './strays.ts'
 import type { Host, LinkFault, Site } from './site.ts'
 
 const PODS_MAX = 9
+/** DNS forgets the pods within this time. */
+const DOWN_MS = 6_000
 
 /** The latest pod of each slot of a StatefulSet, even if it is gone, or the pods of a Deployment. */
 function targetsOf({ pods, plan, controller }: Site): readonly Pod[] {
@@ -151,6 +154,22 @@ async function restoreLater(site: Site, targets: readonly Pod[], { forMs, byMs =
   for (const restore of restores) restore()
 }
 
+/** All pods go down. This one returns first, and the others in any order. */
+async function restartCold(site: Site, first: Pod, { at, forMs, drops = 0 }: Event): Promise<void> {
+  const { pods, controller } = site
+  const targets = targetsOf(site)
+  for (const { slot } of targets) controller.blocked.add(slot)
+  if (at % 2 === 0) await Promise.all(targets.map((pod) => pods.delete(pod)))
+  else for (const pod of targets) pods.remove(pod, 'goes down with its machine')
+  if (drops > 0) site.wipe(first)
+  await sleep(DOWN_MS)
+  const returns = targets.map(async ({ slot }) => {
+    await sleep(slot === first.slot ? 0 : forMs * (0.5 + Math.random() / 2))
+    controller.blocked.delete(slot)
+  })
+  await Promise.all(returns)
+}
+
 /** Resolves when the event is over. */
 export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
   const { pods, controller } = site
@@ -199,6 +218,14 @@ export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
       return during(forMs, (isOn) => machine.clock.setOffset(isOn ? byMs : 0))
     case 'no DNS':
       return during(forMs, (isOn) => (pods.isDnsDown = isOn))
+    case 'cold restart':
+      return restartCold(site, pod, event)
+    case 'stray volumes':
+      return mountStrays(site, event)
+    case 'partial DNS':
+      return during(forMs, (isOn) => (pods.hidden = isOn ? pod : undefined))
+    case 'firewall':
+      return during(forMs, (isOn) => site.world.ports.refused[isOn ? 'add' : 'delete'](machine.name))
     case 'cut':
       return onLinks(site, forMs, cutOf(event, pod))
     case 'reset':

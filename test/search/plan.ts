@@ -12,6 +12,10 @@ export interface Setting extends PlatformSetting {
   readonly ageMs?: number
   /** Whether each of the first pods opens the maps as soon as it is ready, while the fleet still forms. */
   readonly opensEarly?: boolean
+  /** Whether the day of `firstStart` is over once the first pods are ready. */
+  readonly hasFirstStart?: boolean
+  /** The number of volumes that an earlier fleet has left. */
+  readonly strays?: number
 }
 
 export type Level = string | number
@@ -78,6 +82,8 @@ export const EVENTS = [
 
 /** A proxy resets the connections of a pod, or a NAT forgets them. */
 export const BREAKS = ['reset', 'forgotten'] as const
+/** These let a process find no cluster, or two. */
+export const STARTS = ['cold restart', 'stray volumes', 'partial DNS', 'firewall'] as const
 /** These need a load. */
 export const SURGES = ['narrow moment', 'surge'] as const
 export const LOADS = ['steady writes', 'steady reads', 'crowded key', 'crowded lock'] as const
@@ -100,14 +106,14 @@ export interface LoadPlan {
 
 /** events.ts says what each kind does. No event waits for another. */
 export interface Event {
-  readonly kind: (typeof EVENTS | typeof BREAKS | typeof SURGES)[number]
+  readonly kind: (typeof EVENTS | typeof BREAKS | typeof STARTS | typeof SURGES)[number]
   /** Chooses among the pods. */
   readonly at: number
   readonly forMs: number
   /** What is wrong with the pods that a rollout or scaling creates while the event lasts. */
   readonly flaw?: (typeof FLAWS)[number]
   readonly shape?: (typeof SHAPES)[number]
-  /** The pods that scaling adds and drops. With fixed ids both happen in one `setMembers`. */
+  /** The pods that scaling adds and drops. With fixed ids both happen in one `setMembers`. A cold restart drops a volume. */
   readonly adds?: number
   readonly drops?: number
   /** The error of a clock, the delay of a slow moment, or the time between the snapshots of two volumes. */

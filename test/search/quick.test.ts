@@ -26,7 +26,11 @@ const ALONE: Overlapping = {
 test.for<[string, (site: Site, pod: Pod) => unknown, string[]]>([
   ['stays', () => {}, []],
   ['is destroyed by the run', (site, pod) => site.wipe(pod), []],
-  ['is erased', ({ pods }, pod) => pod.machine.disk.erase(pods.dataOf(pod)), ['kept/erased', 'seen/absent']],
+  [
+    'is erased',
+    ({ pods }, pod) => pod.machine.disk.erase(pods.dataOf(pod)),
+    ['served/level', 'kept/erased', 'seen/absent'],
+  ],
 ])('the judge: the only copy %s', ([, harm, kinds]) =>
   inFolder((folder) =>
     runVirtual(ALONE, async (world) => {

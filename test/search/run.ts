@@ -13,7 +13,8 @@ import { kindsOf, type Span } from './kinds.ts'
 import { EXPRESSIONS } from './levels.ts'
 import { Load } from './load.ts'
 import { historyFrom, judgeLock, judgeRegister } from './one.ts'
-import { isAmong, ORDERLY, SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
+import { isAmong, ORDERLY, STARTS, SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
+import { runEarlierFleet } from './strays.ts'
 import { tell } from './stories.ts'
 import type { Caller, Period, Site } from './site.ts'
 import { Probes } from './probes.ts'
@@ -64,10 +65,12 @@ export class Run {
   async play(): Promise<void> {
     const site = this.#site
     const { pods, plan, controller } = site
+    if (plan.setting.strays !== undefined) await runEarlierFleet(site)
     const opening = plan.setting.opensEarly === true ? this.#openEarly() : undefined
     const hasStarted = await this.#until(() => controller.isDone, 120_000)
     clearInterval(opening)
     if (!hasStarted) return site.report({ kind: 'calm/start', what: 'the first pods do not become ready' })
+    if (plan.setting.hasFirstStart === true) pods.firstStart = '2001-01-31'
     if (plan.setting.hasClient === true) await this.#connect()
     await sleep(plan.setting.ageMs ?? 1_000)
     pods.timeline.length = 0
@@ -92,6 +95,7 @@ export class Run {
     await Promise.all(plan.steps.map((step) => sleep(step.atMs).then(() => this.#take(step))))
     await (load?.end() ?? sleep(2_000))
     this.#probes.stop()
+    await this.#checkDataWins()
     await this.#finish()
     await this.#checkStuck()
     await this.#checkUnattended()
@@ -443,6 +447,14 @@ export class Run {
     return !new KeyLaw(this.#evidence, write).missing((one) => places.some(({ has }) => has(one))).includes(write)
   }
 
+  /** After the disks of all members are lost, the runbook has the operator restore what the removed replicas still have. */
+  #awaitsSalvage(write: Operation): boolean {
+    const { ledger, controller, amnesias } = this.#site
+    if (!amnesias.some(({ fromMs }) => fromMs >= write.endedAtMs)) return false
+    const places = ledger.places().filter(({ pod }) => controller.retired.has(pod.slot))
+    return !new KeyLaw(this.#evidence, write).missing((one) => places.some(({ has }) => has(one))).includes(write)
+  }
+
   async #finish(): Promise<void> {
     const site = this.#site
     const audit = await this.#attend()
@@ -453,7 +465,7 @@ export class Run {
     }
     const places = site.ledger.places()
     for (const write of audit.missing) {
-      if (this.#awaitsRestore(write)) {
+      if (this.#awaitsRestore(write) || this.#awaitsSalvage(write)) {
         site.excuse('amnesia')
         continue
       }
@@ -466,6 +478,26 @@ export class Run {
       const where = holding.map(({ disk, isSetAside }) => (isSetAside ? `${disk} (set aside)` : disk))
       const what = `${audit.missing.length} acknowledged writes are missing. ${textOf(write)} is on ${where.join(', ') || 'no disk'}`
       site.report({ kind: where.length === 0 ? 'kept/erased' : 'kept/stranded', what })
+    }
+  }
+
+  /** The events that hide a cluster last for less than five minutes, so all pods end in the one that has the data. */
+  async #checkDataWins(): Promise<void> {
+    const site = this.#site
+    const { pods, plan } = site
+    if (!plan.steps.some(({ kind }) => isAmong(STARTS, kind)) || site.amnesias.length > 0) return
+    const isElsewhere = (pod: Pod): boolean => pod.node !== undefined && !site.isInFirstCluster(pod)
+    await this.#until(() => !pods.live.some(isElsewhere) && this.#isAtRest(), STUCK_MS)
+    const elsewhere = pods.live.find(isElsewhere)
+    if (elsewhere !== undefined)
+      return site.report({ kind: 'one/empty', what: `${elsewhere.name} stays in a cluster without the data` })
+    const [pod] = this.#open
+    const isFirst = ({ kind, outcome, cluster, key }: Operation): boolean =>
+      kind === 'set' && outcome === 'ok' && cluster === 0 && key.includes('first')
+    for (const write of this.calls.operations.filter(isFirst)) {
+      const [read] = pod === undefined ? [] : await this.#read(pod, write.map, [write.key])
+      if (read?.seen?.includes(write.value as string) === false)
+        site.report({ kind: 'one/empty', what: `${textOf(write)} is absent after the start` })
     }
   }
 

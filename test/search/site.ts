@@ -104,6 +104,8 @@ export class Site {
       this.#knowing.add(this.#diskOf(pod))
       const isBlind = pods.nowMs - (this.#lastBlindAtMs.get(pod) ?? -Infinity) < FOUNDING_MS
       const number = bootstrapNumberOf(pod.node)
+      if (!this.#clusters.has(number) && pods.firstStart !== undefined)
+        this.report({ kind: 'one/second', what: `${pod.name} opens in another cluster after the day of firstStart` })
       if (!this.#clusters.has(number)) this.#clusters.set(number, isBlind && this.#clusters.size > 0)
     }
     pods.onKilling = (pod) => {
@@ -134,6 +136,10 @@ export class Site {
   /** True once a blind process has started another cluster. */
   get hasBlindCluster(): boolean {
     return [...this.#clusters.values()].includes(true)
+  }
+
+  isInFirstCluster({ node }: Pod): boolean {
+    return node !== undefined && bootstrapNumberOf(node) === this.#clusters.keys().next().value
   }
 
   /** As in `Operation`. */
@@ -299,11 +305,15 @@ export class Site {
 
   /** Replicas with ids that have all started without their `dataDir` cannot know of the volumes. Their writes still have to return. */
   #noteUnusedVolumes(): void {
-    const { pods, ledger } = this
+    const { pods } = this
     const isEmpty = (pod: Pod): boolean => pod.release.isDiskless === true && !this.#knowing.has(memoryOf(pod))
     if (!pods.all.every((pod) => pod.isGone || isEmpty(pod))) return
-    for (const fate of ledger.fates.values()) fate.outvotedAtMs = Math.min(fate.outvotedAtMs, pods.nowMs)
+    this.#outvoteAll()
     this.forget()
+  }
+
+  #outvoteAll(): void {
+    for (const fate of this.ledger.fates.values()) fate.outvotedAtMs = Math.min(fate.outvotedAtMs, this.pods.nowMs)
   }
 
   #diskOf(pod: Pod): string {
@@ -316,6 +326,8 @@ export class Site {
     if (!hasHeir && this.#knowing.has(disk)) this.#losses++
     if (this.#knowing.delete(disk)) this.#harmed.add(disk)
     const isKnown = pods.all.some((pod) => !controller.retired.has(pod.slot) && this.#knowing.has(this.#diskOf(pod)))
+    // A removed replica is in no quorum, so only an operator can bring back what its disk has.
+    if (!isKnown && controller.retired.size > 0) this.#outvoteAll()
     const holders = Math.min(plan.setting.size ?? plan.setting.pods, controller.count - controller.retired.size)
     if (!isKnown || (this.#hasRolledBack && 2 * this.#harmed.size >= Math.min(5, holders))) this.forget()
   }

@@ -19,6 +19,8 @@ type Settings = Partial<
     | 'leaseMsMax'
     | 'size'
     | 'discover'
+    | 'firstStart'
+    | 'onFatal'
     | 'zone'
     | 'secret'
     | 'encrypt'

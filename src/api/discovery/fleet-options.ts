@@ -8,8 +8,10 @@ import { shown } from '../../core/base/shape.ts'
 import { checkId } from '../../core/model/membership/membership.ts'
 import { SIZE_MAX } from '../../core/model/membership/places.ts'
 import { checkFields, resolveCore, type ResolvedCore } from '../../core/model/options/options.ts'
+import { dayAt, dayIn, whyNotToday } from './first-start.ts'
 import type { Policy } from '../../core/fleet/participation.ts'
 import { checkSignal } from '../../runtime/system/abort-signals.ts'
+import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 import { CLUSTER_ID, NODE_FIELDS, checkNode, pickCore, type NodeOptions } from '../node/node-options.ts'
 import { checkDiscover, type Discover } from './finder.ts'
 import { isWildcard } from './own-addresses.ts'
@@ -36,6 +38,11 @@ export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peer
    * processes have different values, the value of the process that started last applies.
    */
   readonly size?: number | undefined
+  /**
+   * The one day on which a cluster may be created, such as `2027-01-31`, in any time zone. A process that starts on another day only
+   * joins, so it never begins an empty cluster beside data that it cannot reach. By default a cluster may be created on any day.
+   */
+  readonly firstStart?: string | undefined
   /** Whether the process never creates a cluster, and waits for one instead. False by default. */
   readonly joinOnly?: boolean | undefined
   /**
@@ -47,7 +54,7 @@ export interface FleetOptions extends Omit<NodeOptions, 'id' | 'process' | 'peer
   readonly joinMs?: number | undefined
   /** How long a process must be silent before another process may replace it, in milliseconds. Ten heartbeats by default. */
   readonly silentMs?: number | undefined
-  /** Called with the reason when the process has been waiting to join for four heartbeats. */
+  /** Called with the reason when the process has been waiting to join for four heartbeats, or at once if it may create no cluster and finds none. */
   readonly onWaiting?: ((why: string) => void) | undefined
   /** Aborts the attempt to join. */
   readonly signal?: AbortSignal | undefined
@@ -63,6 +70,7 @@ export const FLEET_FIELDS: readonly string[] = [
   'cluster',
   'discover',
   'size',
+  'firstStart',
   'joinOnly',
   'wait',
   'joinMs',
@@ -111,6 +119,7 @@ export function planOf(options: FleetOptions): JoinPlan {
   for (const [name, value] of Object.entries({ wait, joinOnly })) {
     if (typeof value !== 'boolean') throw invalid(`${name} is ${shown(value)}: use true or false`)
   }
+  const whyNotNow = whyNotOnThisDay(options.firstStart)
   if (zone !== '') checkId(zone, 'a zone')
   checkSpan('joinMs', joinMs)
   checkSpan('silentMs', silentMs)
@@ -129,13 +138,22 @@ export function planOf(options: FleetOptions): JoinPlan {
     silentMs: silentMs ?? 10 * heartbeatMs,
     joinMs: joinMs ?? JOIN_MS,
     waits: wait,
-    isJoinOnly: joinOnly,
+    whyJoinOnly: joinOnly ? 'no replica answers, and this process only joins (QUORATE_JOIN_ONLY)' : whyNotNow,
     service: typeof discover === 'string' ? discover.toLowerCase() : undefined,
     hasOwnAddress: advertise !== undefined || (listen !== undefined && !isWildcard(listen.host)),
     mayListChange: !Array.isArray(discover),
     folder: dataDir,
   }
   return { options, cluster, policy, node, limits }
+}
+
+/** Throws `QUORATE_INVALID_OPTION` if the setting is no date. */
+function whyNotOnThisDay(firstStart: unknown): string | undefined {
+  if (firstStart === undefined) return undefined
+  const day = typeof firstStart === 'string' ? dayIn(firstStart) : undefined
+  if (day !== undefined) return whyNotToday(day, wallClockMs())
+  const remedy = `give the day on which the fleet starts for the first time, as text. Today is ${dayAt(wallClockMs())}`
+  throw invalid(`firstStart (QUORATE_FIRST_START) is ${shown(firstStart)}: ${remedy}`)
 }
 
 function checkSize(size: unknown): void {

@@ -4,9 +4,9 @@
  */
 import workers from 'node:cluster'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
-import { redact } from '../../core/base/redact.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import type { Departed, DeparturePlan } from '../../core/fleet/departure.ts'
+import { originOf, type Origin } from '../../core/fleet/other-cluster.ts'
 import { Participation, type Action, type Observation } from '../../core/fleet/participation.ts'
 import type { FoundCluster } from '../../core/fleet/sighting.ts'
 import { folderOf, predatesSlot, type Slot } from '../../core/fleet/folder-state.ts'
@@ -18,6 +18,7 @@ import { askingFor } from '../../runtime/transport/certificates.ts'
 import type { Network } from '../../runtime/transport/transport.ts'
 import { webSockets } from '../../runtime/transport/web-sockets.ts'
 import { POLL_MS } from '../../runtime/system/until.ts'
+import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 import { viewOf } from '../node/local-view.ts'
 import type { Fleet, HostMode, NodeHost } from '../node/node-host.ts'
 import type { NodeOptions, ReplicaSlot } from '../node/node-options.ts'
@@ -70,6 +71,7 @@ class FleetProcess implements Fleet {
   /** Set when the members have refused the replica, until the machine has been told. */
   #refusal: QuorateError | undefined
   #departed: Departed | undefined
+  #origin: Origin | undefined
   #isDiscarding = false
 
   constructor(plan: JoinPlan, folder: SlotFolder | undefined, held: Slot | undefined) {
@@ -195,19 +197,20 @@ class FleetProcess implements Fleet {
         ({ bootstrapNumber }) => bootstrapNumber === wiring.mesh.identity.bootstrapNumber,
       )
       if (own !== undefined) wiring.follow(own.layout, own.answering)
-      this.#reports.update(wiring)
+      this.#reports.update(wiring, sighting)
     }
     const refusal = this.#refusal
     const setback = refusal && { why: refusal.message, isOut: rejectionOf(refusal) !== 'in-use' }
     this.#refusal = undefined
     const rejection = wiring?.mesh.rejection?.message
-    return { sighting, replica: wiring && viewOf(wiring), name: this.#name, setback, rejection }
+    const replica = wiring && viewOf(wiring)
+    return { sighting, replica, name: this.#name, setback, rejection, wallMs: wallClockMs(), origin: this.#origin }
   }
 
   async #perform(action: Exclude<Action, Departed>): Promise<void> {
     switch (action.kind) {
       case 'wait':
-        return this.#reports.waiting(redact(action.why), action.isRoutine === true)
+        return this.#reports.waiting(action)
       case 'start':
         return this.#start(action)
       case 'connect':
@@ -216,10 +219,15 @@ class FleetProcess implements Fleet {
         const { own = [] } = (await this.#folder?.ownRecords(action.slot)) ?? {}
         return this.#search.fallBackOn(rememberedAddresses(action.slot, own))
       }
+      case 'inspect': {
+        const { own = [] } = (await this.#folder?.ownRecords(action.slot)) ?? {}
+        return void (this.#origin = originOf(action.slot.id, own))
+      }
       case 'settle':
         return this.#folder?.write(action.slot)
       case 'open':
         await this.#folder?.write(action.slot)
+        this.#reports.opened((this.#host as NodeHost).wiring)
         return this.#handOut()
       case 'ready':
         return this.#reports.ready(action.copiedMs)
@@ -230,9 +238,10 @@ class FleetProcess implements Fleet {
       case 'yield':
         throw this.#reports.lost((this.#host as NodeHost).wiring)
       case 'fail': {
-        const { code, why } = action
+        const { code, why, refusedBy = [] } = action
         const { held } = this.#machine
         if (held !== undefined && code === 'QUORATE_INVALID_OPTION') await this.#folder?.checkUnused(held)
+        this.#search.tellOfData(refusedBy)
         if (code === 'QUORATE_INVALID_OPTION') throw invalid(why)
         throw new QuorateError(code, `cannot join cluster ${this.#plan.cluster}: ${why}.`, { retry: 'safe' })
       }
@@ -242,7 +251,7 @@ class FleetProcess implements Fleet {
   #newSearch(member?: PeerSearchConfig['member']): PeerSearch {
     const { options, policy, limits, cluster: clusterId } = this.#plan
     const { discover, listen, advertise, server, path = PATH, zone = '' } = options
-    const { heartbeatMs, silentMs, size = 1, service, isJoinOnly } = policy
+    const { heartbeatMs, silentMs, size = 1, service, whyJoinOnly } = policy
     const { held, isOpen } = this.#machine
     const holds = held && {
       id: held.id,
@@ -258,7 +267,7 @@ class FleetProcess implements Fleet {
       zone,
       service,
       holds,
-      abstains: isJoinOnly || isOpen,
+      abstains: whyJoinOnly !== undefined || isOpen,
       mayCreate,
       awaited,
     }
@@ -305,6 +314,8 @@ class FleetProcess implements Fleet {
     const { how, slot, layout } = start
     const search = this.#search
     const site = search.site as ListenAddress
+    // The start ends the search, after which no address answers.
+    const evidence = search.sighting()
     if (how !== 'return') await this.#folder?.write(slot)
     const network: Network = { listen: (to) => search.releaseListener(to), dial: (to) => webSockets.dial(to) }
     const reported = { layout, urls: {}, predatesSlot: predatesSlot(layout, slot) }
@@ -329,7 +340,7 @@ class FleetProcess implements Fleet {
       url: site.url,
       linked: () => mesh.linkedUrls,
     })
-    if (how === 'create') this.#reports.created(slot, search.sighting())
+    if (how === 'create') this.#reports.created(slot, evidence)
   }
 
   async #connect({ bootstrapNumber, layout, answering, reported }: FoundCluster): Promise<void> {
@@ -370,6 +381,7 @@ class FleetProcess implements Fleet {
         listsOnlyLive: machine.listsOnlyLive,
         rivals: machine.rivals,
       }),
+      onOtherData: (url) => this.#reports.refusedData(url),
       formerOf: (incarnation) => this.#folder?.formerOf({ incarnation, bootstrapNumber }),
     }
     return { kind: 'fleet', slot, fleet: this }

@@ -1,9 +1,13 @@
 /** What a process with discovery tells its operator: log lines, notices, and the warnings of `health()`. */
 import { QuorateError } from '../../core/base/errors.ts'
 import { redact } from '../../core/base/redact.ts'
-import type { Participation } from '../../core/fleet/participation.ts'
-import type { Sighting } from '../../core/fleet/sighting.ts'
+import { dayAt } from './first-start.ts'
+import type { Action, Participation } from '../../core/fleet/participation.ts'
+import { unanswered, type Sighting } from '../../core/fleet/sighting.ts'
 import type { Slot } from '../../core/fleet/folder-state.ts'
+import { endpointOf } from '../../runtime/membership/temporary-link.ts'
+import { wallClockMs } from '../../runtime/system/wall-clock.ts'
+import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import { log, textOf } from '../../runtime/telemetry/log.ts'
 import type { Wiring } from '../node/wiring.ts'
 import type { JoinPlan } from './fleet-options.ts'
@@ -38,6 +42,11 @@ export class FleetReports {
   #hasSkippedTrial = false
   #measuredAtMs = -Infinity
   #outgrown: string | undefined
+  /** The addresses that gave no answer when this process created its cluster, and have given none since. */
+  #unanswered: readonly string[] = []
+  /** The addresses of processes that were refused for their data, until they join or discovery drops them. */
+  #withOtherData: readonly string[] = []
+  #hasAdvised = false
 
   constructor(plan: JoinPlan, machine: Participation, folder: SlotFolder | undefined) {
     this.#plan = plan
@@ -47,9 +56,12 @@ export class FleetReports {
 
   get warnings(): readonly string[] {
     const urls = this.#rivalUrls
-    return [urls.length > 0 ? textOf({ kind: 'rival', state: 'met', urls }) : undefined, this.#outgrown].flatMap(
-      (one) => one ?? [],
-    )
+    return [
+      urls.length > 0 ? textOf({ kind: 'rival', state: 'met', urls }) : undefined,
+      this.#unanswered.length > 0 ? guessText(this.#unanswered) : undefined,
+      this.#withOtherData.length > 0 ? otherDataText(this.#withOtherData) : undefined,
+      this.#outgrown,
+    ].flatMap((one) => one ?? [])
   }
 
   get #rivalUrls(): readonly string[] {
@@ -62,7 +74,8 @@ export class FleetReports {
   }
 
   /** A routine wait is no warning, but is reported again as one if it lasts. */
-  waiting(why: string, isRoutine: boolean): void {
+  waiting({ why: given, isRoutine = false, isUrgent = false }: Extract<Action, { kind: 'wait' }>): void {
+    const why = redact(given)
     const nowMs = performance.now()
     if (why !== this.#waiting.why) this.#waiting = { why, sinceMs: nowMs, isReported: false, isRoutine }
     if (this.#waiting.isRoutine && !isRoutine) this.#waiting = { ...this.#waiting, isReported: false, isRoutine }
@@ -70,8 +83,8 @@ export class FleetReports {
     const { heartbeatMs } = this.#plan.policy
     if (isReported) return
     this.#silentSinceMs ??= nowMs
-    if (nowMs < Math.min(sinceMs + WAITING_BEATS * heartbeatMs, this.#silentSinceMs + SILENT_BEATS * heartbeatMs))
-      return
+    const dueAtMs = Math.min(sinceMs + WAITING_BEATS * heartbeatMs, this.#silentSinceMs + SILENT_BEATS * heartbeatMs)
+    if (nowMs < dueAtMs && !isUrgent) return
     this.#silentSinceMs = undefined
     this.#waiting.isReported = true
     const { logger, onWaiting } = this.#plan.options
@@ -82,13 +95,36 @@ export class FleetReports {
   }
 
   /** After a deploy that has lost all disks, this line is the only sign of it. */
-  created({ size }: Slot, { probes }: Sighting): void {
-    const closed = probes
-      .filter(({ isExpected, answer }) => isExpected && answer === 'closed')
-      .map(({ url }) => redact(url))
-    const despite = closed.length === 0 ? '' : `, although nothing listens at ${closed.join(', ')}`
-    const line = `no cluster ${this.#plan.cluster} was found, so ${size === 1 ? 'this process starts' : `${size} processes start`} a new cluster without data${despite}`
-    this.warn(line)
+  created({ size, peers }: Slot, evidence: Sighting): void {
+    this.#unanswered = unanswered(evidence).filter((url) => !Object.values(peers).includes(url))
+    const starts = size === 1 ? 'this process starts' : `${size} processes start`
+    const urls = this.#unanswered.map(redact).join(', ')
+    const despite = urls === '' ? '' : `, although nothing answers at ${urls}`
+    const line = `no cluster ${this.#plan.cluster} was found, so ${starts} a new cluster without data${despite}`
+    this.warn([line, ...this.#advice(wallClockMs())].join('. '))
+  }
+
+  /** The application gets the store. */
+  opened({ membership }: Wiring): void {
+    for (const advice of this.#advice(membership.layout.fleet?.createdAt ?? wallClockMs()))
+      log(this.#plan.options.logger, 'info', `quorate: ${advice}`)
+  }
+
+  /** The setting that a fleet on disks lacks. A process names it once. */
+  #advice(createdAt: number): readonly string[] {
+    const { firstStart, joinOnly = false, dataDir } = this.#plan.options
+    if (this.#hasAdvised || firstStart !== undefined || joinOnly || dataDir === undefined) return []
+    this.#hasAdvised = true
+    return [
+      `Set QUORATE_FIRST_START=${dayAt(createdAt)}, so that no process ever starts an empty cluster beside your data`,
+    ]
+  }
+
+  /** The process at this address has ended, since this cluster runs without its data. */
+  refusedData(url: string): void {
+    if (this.#withOtherData.includes(url)) return
+    this.#withOtherData = [...this.#withOtherData, url].slice(-MEMBERS_MAX)
+    this.warn(otherDataText([url]))
   }
 
   ready(copiedMs: number): void {
@@ -126,7 +162,8 @@ export class FleetReports {
   }
 
   /** Call on every turn. */
-  update({ membership, notices, replica }: Wiring): void {
+  update({ membership, notices, replica }: Wiring, sighting: Sighting): void {
+    this.#dropSettled(sighting)
     const hasSkippedTrial = replica?.reconfiguration.hasSkippedTrial === true
     if (hasSkippedTrial && !this.#hasSkippedTrial) this.warn(UNTRIED)
     this.#hasSkippedTrial = hasSkippedTrial
@@ -147,10 +184,33 @@ export class FleetReports {
     })
   }
 
+  /** A member probes only the listed addresses that it has no link to. */
+  #dropSettled(sighting: Sighting): void {
+    if (sighting.listedAtMs === Infinity || sighting.problem !== undefined) return
+    const isAmong = (urls: readonly string[]) => (url: string) => urls.map(endpointOf).includes(endpointOf(url))
+    this.#unanswered = this.#unanswered.filter(isAmong(unanswered(sighting)))
+    this.#withOtherData = this.#withOtherData.filter(isAmong(sighting.probes.map(({ url }) => url)))
+  }
+
   /** Returns the error with which the store stops. */
   lost({ notices }: Wiring): QuorateError {
     const notice = { kind: 'rival', state: 'lost', urls: this.#rivalUrls } as const
     notices.report(notice)
     return new QuorateError('QUORATE_UNAVAILABLE', textOf(notice) ?? '')
   }
+}
+
+function guessText(urls: readonly string[]): string {
+  return (
+    `this cluster was created without an answer from ${urls.map(redact).join(', ')}, where another one may run. ` +
+    'Start the processes there and check the network to them, or take them out of `discover`'
+  )
+}
+
+function otherDataText(urls: readonly string[]): string {
+  return (
+    `this cluster runs without the data at ${urls.map(redact).join(', ')}, which belongs to another cluster of its name. ` +
+    'If that is your data, back up this cluster, stop its processes, delete their data, and start the others first. ' +
+    'Otherwise delete that data'
+  )
 }

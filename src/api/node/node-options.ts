@@ -175,6 +175,8 @@ export const CLUSTER_ID = 'quorate'
 export interface ReplicaSlot extends Pick<FleetInputs, 'bootstrapNumber' | 'silentMs' | 'presence'> {
   /** @internal Tells whether this process has run a replica of this cluster over the data with this incarnation. */
   readonly formerOf?: (incarnation: number) => FormerReplica | undefined
+  /** @internal As in `MeshConfig`. */
+  readonly onOtherData?: (url: string) => void
 }
 
 /** Throws `QUORATE_INVALID_OPTION` for invalid options. */

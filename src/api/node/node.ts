@@ -105,9 +105,11 @@ export class Node extends Store {
     const { census } = this.#wiring.localReports
     const setAside = this.#wiring.setAside.warnings
     const flushes = this.#host.storage.flushTimes?.all
+    const { fleet } = this.membership.layout
     return {
       ...health,
       warnings: [...health.warnings, ...(this.#host.fleet?.warnings ?? []), ...setAside],
+      ...(fleet && { createdAt: fleet.createdAt }),
       hintBytes,
       setAsideCopies: setAside.length,
       sizes: census.tallies(census.definitions).map(({ size }) => size.stored),

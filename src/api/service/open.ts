@@ -163,7 +163,8 @@ async function planOf(given: OpenOptions, env: Environment): Promise<Plan> {
     const why = 'this process is a replica, and gets its cluster from its other settings'
     return { ...plan, warnings: [...warnings, unusedVariables(env, ['replicas'], why) ?? []].flat() }
   }
-  const variable = OF_REPLICAS.find((name) => settings.has(name))
+  // A client creates no cluster, so the day of the first start can stay in the environment of a service.
+  const variable = OF_REPLICAS.find((name) => name !== 'first-start' && settings.has(name))
   const other =
     variable === undefined
       ? (['id', 'dataDir'] as const).find((name) => given[name] !== undefined)
@@ -266,8 +267,10 @@ async function openFromPlan(
 ): Promise<Node | Client> {
   const { options, urls } = plan
   const { replicas, id, discover } = options
-  if (replicas !== undefined)
-    return urls.length > 0 ? connectAt(urls, { ...options, replicas }) : connect({ ...options, replicas })
+  if (replicas !== undefined) {
+    const { firstStart: _, ...ofClient } = { ...options, replicas }
+    return urls.length > 0 ? connectAt(urls, ofClient) : connect(ofClient)
+  }
   const { othersWithinMs = discover === undefined ? undefined : LEAVE_MS } = plan
   if (id === undefined && NAMED.some((name) => options[name] !== undefined)) {
     throw invalid('id is missing: a replica with peers, join or a cluster id needs `id`, or QUORATE_ID')

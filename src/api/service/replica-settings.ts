@@ -76,6 +76,7 @@ export const REPLICA_SETTINGS: SettingTable = {
   peer: { value: 'ID=URL', multiple: true, help: 'another replica, b=ws://host:port, or b@zone=ws://host:port' },
   ...FIND_SETTINGS,
   wait: { help: 'with --discover: wait instead of failing if the cluster is full, or no address is free' },
+  'first-start': { value: 'DATE', help: 'the one day on which a cluster may be created, such as 2027-01-31' },
   'join-only': { help: 'never create a cluster: wait until one is discovered' },
   data: { value: 'DIR', help: 'data directory; in memory if left out' },
   'cluster-id': CLUSTER_ID_SETTING,
@@ -114,7 +115,7 @@ export const REPLICA_SETTINGS: SettingTable = {
 
 /** The settings of a replica with a fixed id, and those of one that discovers the others. They exclude each other. */
 export const NAMED_SETTINGS: readonly string[] = ['id', 'process', 'peer', 'join', 'joins', 'cluster-id']
-export const FLEET_SETTINGS: readonly string[] = ['discover', 'cluster', 'size', 'wait', 'join-only']
+export const FLEET_SETTINGS: readonly string[] = ['discover', 'cluster', 'size', 'wait', 'first-start', 'join-only']
 
 /** The core's durations. The node checks that they fit together. */
 const SPANS = {
@@ -142,6 +143,7 @@ export async function replicaOptions(
     dataDir: settings.text('data'),
     joins: settings.flag('joins') || undefined,
     wait: settings.flag('wait') || undefined,
+    firstStart: settings.text('first-start'),
     joinOnly: settings.flag('join-only') || undefined,
     listen: listen === undefined ? undefined : parseListen(listen, settings.nameOf('listen')),
     peers: settings.has('peer') ? parseReplicas(settings.texts('peer'), settings.nameOf('peer')) : undefined,

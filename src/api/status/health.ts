@@ -86,6 +86,8 @@ export interface Health {
   readonly damaged: number
   /** The other clusters of this name that this process has met. */
   readonly rivals?: number
+  /** When the cluster of a fleet was created, in milliseconds since 1970. Nodes that differ in this are in two clusters. */
+  readonly createdAt?: number
   /**
    * The number of members that the cluster lacks. It counts the members that hold keys and that this process cannot
    * reach. It also counts the additional members that the `size` of a fleet or the `n` of a keyspace calls for. A

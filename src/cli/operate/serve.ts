@@ -205,7 +205,9 @@ async function openReplica(
   observer: (notice: Notice) => void,
 ): Promise<OpenReplica> {
   const isFound = usesDiscovery(input, NAMED_SETTINGS)
-  const stray = isFound ? undefined : ['wait', 'join-only'].find((name) => input.flag(name))
+  const stray = isFound
+    ? undefined
+    : ['wait', 'join-only', 'first-start'].find((name) => (name === 'first-start' ? input.has(name) : input.flag(name)))
   if (stray !== undefined) throw usage(serveCommand, `--${stray} is for a replica with --discover`)
   const address = httpOf(input, secretOf(environment()))
   const given = await replicaOptions(input, environment())

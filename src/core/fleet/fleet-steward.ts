@@ -60,6 +60,8 @@ export interface FleetInputs {
   readonly hasSaidGoodbye: (member: number) => boolean
   /** Whether the member has just answered a step of its first handshake. Omitted by a host without handshakes. */
   readonly isConnecting?: (member: number) => boolean
+  /** The wall clock since which some replica of the cluster has always been running, as far as this process knows. */
+  readonly runsSince?: () => number
   readonly isRefusing: (member: number, nowMs: number) => boolean
 }
 
@@ -261,9 +263,11 @@ export class FleetSteward implements Steward {
       const { claim: _, ...unclaimed } = fleet
       return unclaimed
     }
+    const since = Math.floor(Math.max(fleet.createdAt, this.#inputs.runsSince?.() ?? this.#now.wallMs))
     return afterMeeting({ bootstrapNumber: this.#inputs.bootstrapNumber, fleet }, rivals, {
       isWritten: definitions.size > 0 || voter.voted > 0,
       isEstablished: this.#isOlderThan(ESTABLISHED_BEATS),
+      run: { since, establishedAt: since + Math.ceil(ESTABLISHED_BEATS * options.heartbeatMs) },
       members: now.holders.length,
       term: voter.voted + FLOOR_GAP,
     })

@@ -9,9 +9,11 @@ import { hasRole, isSpare, presentIn } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { Departure, type Departed, type DeparturePlan } from './departure.ts'
 import { folderOf, givenUp, servedAlone, settled, type Slot } from './folder-state.ts'
+import { stateOfChallenge, type Origin } from './other-cluster.ts'
 import { hasCopyOnTrial, hasMajority, notServing, whyNotReady, type ReplicaView } from './replica-view.ts'
 import type { Rival } from './rivals.ts'
 import {
+  findsNoReplica,
   isOfOtherService,
   largestFirst,
   listsOnlyLive,
@@ -22,7 +24,15 @@ import {
   type FoundCluster,
   type Sighting,
 } from './sighting.ts'
-import { NO_SLOT, slotInCluster, slotInPlan, slotOfData, type SlotChoice, type ChoiceFacts } from './slot-choice.ts'
+import {
+  NO_SLOT,
+  slotInCluster,
+  slotInPlan,
+  slotOfData,
+  type SlotChoice,
+  type ChoiceFacts,
+  type Start,
+} from './slot-choice.ts'
 import { LAST_FOUNDER_BEATS, LISTING_BEATS, NEW_SPARE_BEATS, OPEN_BEATS, ORPHAN_BEATS, STABLE_BEATS } from './timing.ts'
 
 /** How a process with discovery takes part. */
@@ -45,6 +55,10 @@ export interface Observation {
   readonly setback?: Setback | undefined
   /** The reason why the handshake with a member fails, as it does with a wrong secret. */
   readonly rejection?: string | undefined
+  /** The wall clock. */
+  readonly wallMs?: number
+  /** The result of `inspect`. */
+  readonly origin?: Origin | undefined
 }
 
 export type Action =
@@ -82,6 +96,8 @@ type State =
       readonly kind: 'joining'
       readonly sinceMs: number
       readonly how: Start['how']
+      /** As in `Start`, until that cluster has given way. */
+      challenges: number | undefined
       isNewcomer?: boolean
       copiedMs: number
     }
@@ -89,7 +105,6 @@ type State =
   | { readonly kind: 'leaving'; readonly departure: Departure }
 
 type Discard = Extract<SlotChoice, { kind: 'discard' }>
-type Start = Extract<SlotChoice, { kind: 'start' }>
 
 const VANISHED =
   'no replica of the cluster that it has seen answers any more, so this process starts no other. Start them on their data. ' +
@@ -152,9 +167,9 @@ export class Participation {
   }
 
   /** The replica of a `start` runs. */
-  started({ how, slot }: Start, nowMs: number): void {
+  started({ how, slot, challenges }: Start, nowMs: number): void {
     this.#held = slot
-    if (this.#state.kind !== 'leaving') this.#state = { kind: 'joining', sinceMs: nowMs, how, copiedMs: 0 }
+    if (this.#state.kind !== 'leaving') this.#state = { kind: 'joining', sinceMs: nowMs, how, challenges, copiedMs: 0 }
     this.#copyingAtMs = this.#unstuckAtMs = nowMs
   }
 
@@ -175,7 +190,8 @@ export class Participation {
     if (this.#state.kind !== 'leaving') this.#state = { kind: 'leaving', departure: new Departure(plan, nowMs) }
   }
 
-  next({ sighting, replica, name = '', setback, rejection }: Observation, nowMs: number): Action | undefined {
+  next(observation: Observation, nowMs: number): Action | undefined {
+    const { sighting, replica, name = '', setback, rejection, wallMs = Infinity, origin } = observation
     const state = this.#state
     if (state.kind === 'leaving')
       return replica === undefined ? { kind: 'close', isOut: false } : state.departure.next(replica, nowMs)
@@ -189,10 +205,14 @@ export class Participation {
       state.hasRecalled = true
       return { kind: 'recall', slot: this.#held as Slot }
     }
-    if (state.kind === 'searching')
-      return this.#limited(this.#search(sighting, { name, searchedMs: nowMs - state.sinceMs, nowMs }), nowMs)
+    if (state.kind === 'searching') {
+      const searchedMs = nowMs - state.sinceMs
+      return this.#limited(this.#search(sighting, { name, searchedMs, nowMs, wallMs, origin }), nowMs)
+    }
     if (replica === undefined) return undefined
     if (replica.layout.fleet?.hasYielded === true) return this.#yield(nowMs)
+    if (state.kind === 'joining' && state.challenges !== undefined)
+      return this.#limited(this.#challenge(state, { sighting, replica }, { nowMs, wallMs }), nowMs)
     this.rivals = this.#opened === undefined ? [] : this.#rivalsIn(sighting)
     this.listsOnlyLive = listsOnlyLive(sighting)
     if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
@@ -229,7 +249,7 @@ export class Participation {
       : unavailable(`${action.why.replace(/\.$/, '')}. Gave up after ${joinMs} ms`)
   }
 
-  #search(sighting: Sighting, at: Pick<ChoiceFacts, 'name' | 'searchedMs' | 'nowMs'>): Action {
+  #search(sighting: Sighting, at: Pick<ChoiceFacts, 'name' | 'searchedMs' | 'nowMs' | 'wallMs' | 'origin'>): Action {
     const facts = { ...this.#policy, ...at, sighting }
     const { site, bootstrap } = sighting
     this.mayCreate = false
@@ -320,6 +340,8 @@ export class Participation {
     if (code !== undefined) return { kind: 'fail', code, why: reasonsOf(probes) }
     const why = returning.length > 0 ? whyReturning(sighting) : whyNotCreate(sighting, this.#policy, nowMs)
     this.mayCreate = why === undefined
+    if (why !== undefined && why === this.#policy.whyJoinOnly)
+      return { kind: 'wait', why, isUrgent: findsNoReplica(sighting) }
     const there = `${searchers.count + 1} of ${Math.max(size, searchers.count + 1)} processes are there`
     return { kind: 'wait', why: why ?? [there, reasonsOf(probes)].filter((part) => part !== '').join('; ') }
   }
@@ -331,12 +353,28 @@ export class Participation {
 
   #rivalsIn({ clusters }: Sighting): Participation['rivals'] {
     const { service } = this.#policy
+    const own = this.#opened ?? this.#held?.bootstrapNumber
     const others = clusters.filter(({ bootstrapNumber, layout }) => {
-      return (
-        bootstrapNumber !== this.#opened && (service === undefined || (layout.fleet?.service ?? service) === service)
-      )
+      return bootstrapNumber !== own && (service === undefined || (layout.fleet?.service ?? service) === service)
     })
     return others.map((cluster) => ({ ...cluster, fleet: cluster.layout.fleet }))
+  }
+
+  #challenge(
+    state: Extract<State, { kind: 'joining' }>,
+    { sighting, replica }: { readonly sighting: Sighting; readonly replica: ReplicaView },
+    { nowMs, wallMs }: Readonly<Record<'nowMs' | 'wallMs', number>>,
+  ): Action | undefined {
+    const { heartbeatMs, folder } = this.#policy
+    const outcome = stateOfChallenge(state.challenges as number, { ...replica, sighting }, { wallMs, heartbeatMs })
+    const why = `other processes have started a cluster without the data in ${folder}`
+    this.rivals = outcome === 'undecided' ? this.#rivalsIn(sighting) : []
+    if (outcome === 'void') return this.#restart({ why, isOut: false }, nowMs)
+    if (outcome === 'won') return void (state.challenges = undefined)
+    const next = hasMajority(replica)
+      ? 'The two clusters are deciding which one goes on'
+      : 'That cluster gives way if most of the processes with data start within its first five minutes'
+    return { kind: 'wait', why: `${why}. ${next}` }
   }
 
   #join(

@@ -37,7 +37,12 @@ export function afterMeeting(
     )
   )
     return { ...fleet, hasYielded: true }
-  if (fleet.claim === undefined) return { ...fleet, claim }
+  // A rival without a majority can stay in sight for years, and the claim must not stay as young as it was.
+  if (
+    fleet.claim === undefined ||
+    (hasOutgrown(claim, fleet.claim) && live.every((rival) => rival.fleet?.claim === undefined))
+  )
+    return { ...fleet, claim }
   const weaker = live.find((rival) => !beaten.includes(rival.bootstrapNumber) && isStronger(own, rival))
   if (weaker === undefined) return fleet
   return {
@@ -47,13 +52,28 @@ export function afterMeeting(
   }
 }
 
+/** A claim only grows, so members that differ in their clocks do not take turns at changing it. */
+function hasOutgrown(now: Claim, before: Claim): boolean {
+  return (
+    (Number(now.isWritten) - Number(before.isWritten) || Number(now.isEstablished) - Number(before.isEstablished)) > 0
+  )
+}
+
 /** False unless both have a claim. */
 function isStronger(one: Rival, other: Rival): boolean {
-  const [own, theirs] = [one, other].map(({ bootstrapNumber, fleet }) => {
-    if (fleet?.claim === undefined) return undefined
-    const { isWritten, isEstablished, members } = fleet.claim
-    return [Number(isWritten), Number(isEstablished), members, -fleet.createdAt, -bootstrapNumber]
-  })
+  const [own, theirs] = [ranksOf(one, other), ranksOf(other, one)]
   if (own === undefined || theirs === undefined) return false
   return (own.map((rank, at) => rank - (theirs[at] as number)).find((difference) => difference !== 0) ?? 0) > 0
+}
+
+/**
+ * What counts is for how long a cluster has kept running. Its age alone would let a forgotten volume stop its successor. A cluster
+ * of 0.7.0 claims no run, and then both sides leave runs out.
+ */
+function ranksOf({ bootstrapNumber, fleet }: Rival, rival: Rival): readonly number[] | undefined {
+  if (fleet?.claim === undefined) return undefined
+  const { isWritten, isEstablished, members, run } = fleet.claim
+  const theirs = rival.fleet?.claim?.run
+  const [hasHeadStart, since] = run && theirs ? [run.establishedAt <= theirs.since, run.since] : [false, 0]
+  return [isWritten, isEstablished, hasHeadStart, members, -since, -fleet.createdAt, -bootstrapNumber].map(Number)
 }

@@ -5,6 +5,7 @@
  */
 import type { ErrorCode } from '../base/errors.ts'
 import type { ClusterLayout } from '../model/membership/layout.ts'
+import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
 import { EXPECTED_BEATS, REFUSED_BEATS, REJECTED_MS_MIN, STABLE_BEATS } from './timing.ts'
 
@@ -66,7 +67,8 @@ export interface CreationRules {
   readonly heartbeatMs: number
   readonly silentMs: number
   readonly size: number | undefined
-  readonly isJoinOnly: boolean
+  /** Set if its settings forbid a new cluster: the reason, with the remedy. */
+  readonly whyJoinOnly: string | undefined
   /** The DNS name that discovery resolves. */
   readonly service: string | undefined
   /** Whether its options give it an address, which DNS then does not have to list. */
@@ -78,10 +80,10 @@ export interface CreationRules {
 /** Why this process must not propose a new cluster now; `undefined` if it may. */
 export function whyNotCreate(sighting: Sighting, rules: CreationRules, nowMs: number): string | undefined {
   const { site, isListed, listedAtMs, problem, probes } = sighting
-  const { heartbeatMs, silentMs, size, isJoinOnly, service, hasOwnAddress } = rules
+  const { heartbeatMs, silentMs, size, whyJoinOnly, service, hasOwnAddress } = rules
   if (typeof site !== 'string') return site.why
   if (problem !== undefined) return problem
-  if (isJoinOnly) return 'no replica answers, and this process only joins (QUORATE_JOIN_ONLY)'
+  if (whyJoinOnly !== undefined) return whyJoinOnly
   if (!isListed && (size === undefined || (service !== undefined && !hasOwnAddress)))
     return `no replica answers, and \`discover\` does not list this process at ${site}, so it does not start a cluster`
   const refusing = probes.filter(({ answer }) => answer === 'refusal')
@@ -109,6 +111,22 @@ export function whyNotCreate(sighting: Sighting, rules: CreationRules, nowMs: nu
   return nowMs - listedAtMs >= stableMs ? undefined : 'looking for the others'
 }
 
+/** The listed addresses at which a cluster may run unseen. A refusal by another machine can be that of a firewall. */
+export function unanswered({ site, probes }: Sighting): readonly string[] {
+  const isOwnMachine = (url: string): boolean => typeof site === 'string' && withoutPort(url) === withoutPort(site)
+  return probes
+    .filter(
+      ({ url, answer, isListed }) => isListed && (answer === 'silence' || (answer === 'closed' && !isOwnMachine(url))),
+    )
+    .map(({ url }) => url)
+}
+
+/** Whether discovery has given a list, and every address has said that it has no replica. */
+export function findsNoReplica({ listedAtMs, problem, probes }: Sighting): boolean {
+  const isNo = ({ answer }: Probe): boolean => answer === 'searcher' || answer === 'closed'
+  return listedAtMs < Infinity && problem === undefined && probes.every(isNo)
+}
+
 function withoutPort(url: string): string {
   return url.replace(/:\d+(\/.*)?$/, '')
 }
@@ -132,6 +150,11 @@ export function listsOnlyLive({ isListed, problem, probes }: Sighting): boolean 
 /** Whether a cluster discovers by another DNS name, which does not list this process. */
 export function isOfOtherService({ layout, hasGreeted }: FoundCluster, service: string | undefined): boolean {
   return !hasGreeted && service !== undefined && (layout.fleet?.service ?? service) !== service
+}
+
+/** Whether most voters of a cluster answer. */
+export function hasLiveMajority({ layout: { now, members }, answering }: FoundCluster): boolean {
+  return now.voters.filter((voter) => (members[voter]?.id ?? '') in answering).length >= majorityOf(now.voters.length)
 }
 
 /** By the number of replicas that answer. */

@@ -9,8 +9,9 @@ import { freeIds, placesOf } from '../model/membership/places.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
 import type { BootstrapPlan } from './bootstrap.ts'
 import { claimed, folderOf, returned, type Slot } from './folder-state.ts'
+import { isFromHere, mayBeChallenged, type Origin } from './other-cluster.ts'
 import { givingUp } from './replica-view.ts'
-import { reasonsOf, type FoundCluster, type Sighting } from './sighting.ts'
+import { hasLiveMajority, reasonsOf, type FoundCluster, type Sighting } from './sighting.ts'
 import { STABLE_BEATS } from './timing.ts'
 
 /** The id that a process announces while it has no data, and waits for a cluster that it has seen. */
@@ -22,13 +23,26 @@ export type SlotChoice =
       readonly how: 'create' | 'join' | 'replace' | 'return'
       readonly slot: Slot
       readonly layout: ClusterLayout
+      /** The bootstrap number of a cluster that has to give way before the store opens. */
+      readonly challenges?: number
     }
+  /** Reads the `Origin` of the data. */
+  | { readonly kind: 'inspect'; readonly slot: Slot }
   /** Gives up the slot, and sets its data aside. Unless that data `isOwn` of the cluster that runs, the process warns. */
   | { readonly kind: 'discard'; readonly isOwn: boolean; readonly warning?: string }
-  /** `isRoutine`: a healthy start can wait for this, and for so long. */
-  | { readonly kind: 'wait'; readonly why: string; readonly needsVacancy?: boolean; readonly isRoutine?: boolean }
-  | { readonly kind: 'fail'; readonly code: ErrorCode; readonly why: string }
+  | {
+      readonly kind: 'wait'
+      readonly why: string
+      readonly needsVacancy?: boolean
+      /** True if a healthy start can wait for this, and for so long. */
+      readonly isRoutine?: boolean
+      /** True if time alone does not end the wait, so the operator learns of it at once. */
+      readonly isUrgent?: boolean
+    }
+  /** `refusedBy`: the addresses of a cluster that runs without the data of this process, and has to be told so. */
+  | { readonly kind: 'fail'; readonly code: ErrorCode; readonly why: string; readonly refusedBy?: readonly string[] }
 
+export type Start = Extract<SlotChoice, { kind: 'start' }>
 /** A process without data has nothing to discard. */
 type Claimed = Exclude<SlotChoice, { kind: 'discard' }>
 
@@ -44,6 +58,10 @@ export interface ChoiceFacts {
   readonly name: string
   /** Names the data in messages. */
   readonly folder: string
+  readonly service: string | undefined
+  readonly wallMs: number
+  /** Omitted until the data has been inspected. */
+  readonly origin?: Origin | undefined
 }
 
 /** The founders have no zones, so that the identity of the cluster follows from its size alone. */
@@ -171,17 +189,37 @@ export function slotOfData(held: Slot, clusters: readonly FoundCluster[], facts:
     }
   }
   if (own?.wasReplaced(held) === true) return { kind: 'discard', isOwn }
-  if (own === undefined && other !== undefined && (size === undefined || held.size === 1)) {
-    const why =
-      `the processes at ${Object.values(other.answering).join(', ')} have started a cluster without the data in ${folder}. ` +
-      'To keep that data, back up what they have taken since, stop them, delete their data, and start this process first. ' +
-      'Otherwise delete it'
-    return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why }
-  }
   if (own !== undefined && held.id in own.answering && (size === undefined || held.size === 1))
     return besideTwin(held, own, folder)
   if (sighting.hasTwin) return { kind: 'wait', why: `another process starts on a copy of ${folder}` }
-  return returning(held, own, facts)
+  const choice = returning(held, own, facts)
+  const isOwnLive = own !== undefined && hasLiveMajority(own)
+  return choice.kind === 'start' && !isOwnLive ? besideOthers(choice, clusters, facts) : choice
+}
+
+/** The start of a replica whose cluster has no majority yet. other-cluster.ts has the reasons. */
+function besideOthers(start: Start, clusters: readonly FoundCluster[], facts: ChoiceFacts): SlotChoice {
+  const { sighting, folder, size, service, origin } = facts
+  const { slot } = start
+  const others = clusters.filter(
+    ({ bootstrapNumber, layout }) => bootstrapNumber !== slot.bootstrapNumber && layout.fleet?.hasYielded !== true,
+  )
+  const [other] = others
+  if (other === undefined) return start
+  if (origin === undefined) return { kind: 'inspect', slot }
+  const isOfFleet = isFromHere(origin, { service, url: sighting.site as string })
+  if (isOfFleet && others.length === 1 && hasLiveMajority(other) && mayBeChallenged(other, facts))
+    return { ...start, challenges: other.bootstrapNumber }
+  if (clusters.some(({ bootstrapNumber }) => bootstrapNumber === slot.bootstrapNumber)) return start
+  // A stray volume without a majority must not keep a fleet from restarting. Data that needs others cannot serve by itself.
+  const needsOthers = (isOfFleet && origin.voters > 1) || (size !== undefined && slot.size > 1)
+  if (needsOthers && !others.some(hasLiveMajority)) return start
+  const refusedBy = Object.values(other.answering)
+  const why =
+    `the processes at ${refusedBy.join(', ')} have started a cluster without the data in ${folder}. ` +
+    'To keep that data, back up what they have taken since, stop them, delete their data, and start this process first. ' +
+    'Otherwise delete it'
+  return { kind: 'fail', code: 'QUORATE_INVALID_OPTION', why, refusedBy }
 }
 
 function besideTwin(held: Slot, { layout }: FoundCluster, folder: string): SlotChoice {

@@ -23,6 +23,7 @@ const CAPABILITIES = {
   revocations: '0.8.0',
   'zone-moves': '0.8.0',
   'held-digests': '0.8.0',
+  runs: '0.8.0',
 } as const
 
 export type Capability = keyof typeof CAPABILITIES

@@ -85,6 +85,7 @@ type HostKind =
   | 'sample'
   | 'refusing'
   | 'clock'
+  | 'running'
   | 'addresses'
   | 'granted'
   | 'replacements'
@@ -221,6 +222,7 @@ export const KINDS: Table = {
   sample: host('calls'),
   refusing: host('control'),
   clock: host('control'),
+  running: host('control'),
   addresses: host('control'),
   granted: host('control'),
   replacements: host('control'),

@@ -475,6 +475,12 @@ export interface Pong extends Boot {
   readonly clock: number
 }
 
+/** The wall clock since which some replica of the cluster has always been running. Members pass it on through their restarts. */
+export interface Running {
+  readonly kind: 'running'
+  readonly since: number
+}
+
 /** A replica's wall clock, sent before the pong for the ping of `sentAt`. */
 export interface ClockReading {
   readonly kind: 'clock'

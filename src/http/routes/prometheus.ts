@@ -245,6 +245,12 @@ function repairs(page: Page, health: Health): void {
   page.counter('quorate_exchanged_records_total', 'Records received by anti-entropy.', exchanged)
   page.counter('quorate_damaged_records_total', 'Damaged records found on the disk, at the start or later.', damaged)
   page.counter('quorate_rival_clusters_total', 'Other clusters of this name that were met.', health.rivals ?? 0)
+  if (health.createdAt !== undefined)
+    page.gauge(
+      'quorate_cluster_created_seconds',
+      'When the cluster of this fleet was created.',
+      health.createdAt / 1_000,
+    )
 }
 
 function calls(page: Page, { inFlight }: StoreStatus, { calls: series, failed, ...health }: Health): void {

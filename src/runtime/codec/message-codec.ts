@@ -9,6 +9,7 @@ import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
 import type { Submit } from '../../core/protocol/submit-message.ts'
 import type {
   ClockReading,
+  Running,
   Announced,
   Announce,
   Answer,
@@ -290,6 +291,7 @@ export type AnswerMessage =
   | Granted
   | Refusing
   | ClockReading
+  | Running
   | KnownAddresses
   | KnownReplacements
   | ReplaceResponse

@@ -39,6 +39,8 @@ export const CLOSE = {
   tooOld: 4011,
   /** As `goingAway`, from a replica that has answered every request that it read. So no request is in doubt. */
   drained: 4012,
+  /** The dialer has the data of another cluster of this name, and ends. The reason is its address. */
+  otherData: 4013,
 } as const
 
 /** Whether the other side has closed the link in an orderly stop. */

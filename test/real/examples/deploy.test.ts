@@ -187,7 +187,7 @@ test('a pod, a container and a machine: find each other, and are replaced and re
 
 test('compose.yaml: is valid, and each replica has a named volume of its own', needs('Docker Compose'), () => {
   const [program = '', ...words] = composeCommand() ?? []
-  const env = { ...process.env, QUORATE_SECRET: SECRET }
+  const env = { ...process.env, QUORATE_SECRET: SECRET, QUORATE_FIRST_START: '2027-01-31' }
   const { stdout } = spawnSync(program, [...words, 'config', '--format', 'json'], { cwd: FILES, env, encoding: 'utf8' })
   const { services } = JSON.parse(stdout) as { services: Record<string, { volumes: { source: string }[] }> }
   expect(new Set(Object.values(services).map(({ volumes }) => volumes[0]?.source))).toEqual(

@@ -236,6 +236,14 @@ const STORIES: Readonly<Record<string, Story>> = {
     },
     fires: [[4], [12, 'QuorateClockDrift'], [30, 'QuorateClockDrift']],
   },
+  'two clusters that have not met: said until one is left': {
+    series: {
+      ...CALM,
+      'quorate_cluster_created_seconds{instance="a"}': '1000x400',
+      'quorate_cluster_created_seconds{instance="b"}': '1000x40 5000x100 1000x260',
+    },
+    fires: [[5], [20, 'QuorateSplitFleet'], [50]],
+  },
   'a second cluster of the name: said from then on': {
     series: { ...CALM, 'quorate_rival_clusters_total{instance="a"}': '0x40 1x400' },
     fires: [[1], [30, 'QuorateTwoClusters']],

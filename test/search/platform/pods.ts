@@ -102,6 +102,10 @@ export class Pods {
   hidden: Pod | undefined
   /** A pod that DNS lists for no one. */
   unlisted: Pod | undefined
+  /** Further addresses that DNS lists. */
+  strays: readonly string[] = []
+  /** The setting of the processes that start from now on. */
+  firstStart: string | undefined
   readonly #world: VirtualWorld
   readonly #setting: Setting
   readonly #folder: string
@@ -111,7 +115,7 @@ export class Pods {
     this.#setting = setting
     this.#folder = folder
     world.ports.resolve = (name, machine) =>
-      name.startsWith('shop') ? this.listedFor(machine).map(({ address }) => address) : []
+      name.startsWith('shop') ? [...this.listedFor(machine).map(({ address }) => address), ...this.strays] : []
     setInterval(() => this.#probe(), PROBE_MS)
   }
 
@@ -139,7 +143,7 @@ export class Pods {
     )
   }
 
-  dataOf({ machine }: Pod): string {
+  dataOf({ machine }: Pick<Pod, 'machine'>): string {
     return path.join(this.#folder, machine.name)
   }
 
@@ -288,6 +292,7 @@ export class Pods {
       onFatal,
       ...(this.hasDisk(pod) && { dataDir: this.dataOf(pod) }),
       ...(size !== undefined && { size }),
+      ...(this.firstStart !== undefined && { firstStart: this.firstStart }),
       ...(hasZones && { zone: zoneOf(pod.slot) }),
       ...pod.release.options,
     }

@@ -47,6 +47,11 @@ export interface Claim {
   readonly isWritten: boolean
   /** Whether it had run for longer than a split start lasts. */
   readonly isEstablished: boolean
+  /**
+   * Two readings of the wall clock: since when some replica of it has always been running, and when that had lasted for longer than a
+   * split start. Omitted by 0.7.0.
+   */
+  readonly run?: { readonly since: number; readonly establishedAt: number }
   readonly members: number
   /** Above the terms of all its leaders and locks. */
   readonly term: number
@@ -65,7 +70,8 @@ export function isFleetState({
   debts = [],
   lostZones = [],
 }: FleetState): boolean {
-  const numbers = [createdAt, startedIn, size - 1, termFloor, claim?.members ?? 0, claim?.term ?? 0, ...beaten]
+  const claimed = [claim?.members ?? 0, claim?.term ?? 0, claim?.run?.since ?? 0, claim?.run?.establishedAt ?? 0]
+  const numbers = [createdAt, startedIn, size - 1, termFloor, ...claimed, ...beaten]
   return (
     [service, ...places, ...lostZones].every((text) => typeof text === 'string') &&
     numbers.every((number) => Number.isSafeInteger(number) && number >= 0) &&

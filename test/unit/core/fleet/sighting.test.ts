@@ -6,7 +6,7 @@ const RULES: CreationRules = {
   heartbeatMs: 1_000,
   silentMs: 10_000,
   size: undefined,
-  isJoinOnly: false,
+  whyJoinOnly: undefined,
   service: undefined,
   hasOwnAddress: false,
   mayListChange: false,

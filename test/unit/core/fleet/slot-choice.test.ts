@@ -11,15 +11,27 @@ interface Search {
   readonly sighting?: Partial<Sighting>
 }
 
+/** Data from another address, whose replica was the only voter. */
+const origin = { service: undefined, url: 'ws://elsewhere', voters: 1 }
+
 function factsOf({ size, atMs = 60_000, sighting }: Search): ChoiceFacts {
   const times = { heartbeatMs: HEARTBEAT_MS, silentMs: SILENT_MS, nowMs: atMs, searchedMs: atMs }
-  return { ...times, size, sighting: sightingOf(sighting), name: 'new', folder: 'data' }
+  return {
+    ...times,
+    size,
+    sighting: sightingOf(sighting),
+    name: 'new',
+    folder: 'data',
+    service: undefined,
+    wallMs: Infinity,
+    origin,
+  }
 }
 
 function textOf(choice: SlotChoice): string {
   if (choice.kind === 'start') return `${choice.how} ${choice.slot.id}`
   if (choice.kind === 'discard') return choice.isOwn ? 'discard' : 'keep apart'
-  return `${choice.kind}: ${choice.why}`
+  return choice.kind === 'inspect' ? choice.kind : `${choice.kind}: ${choice.why}`
 }
 
 const SILENT = { sighting: { probes: [probeOf('silence')] } }

@@ -11,12 +11,12 @@ test.for([
   [
     'receiver',
     'host',
-    'addresses advertise clock granted inform inform-layout inform-members layout layout-chosen members refusing replace replaced replacements report reported sample sampled set-aside set-aside-report unwatched',
+    'addresses advertise clock granted inform inform-layout inform-members layout layout-chosen members refusing replace replaced replacements report reported running sample sampled set-aside set-aside-report unwatched',
   ],
   [
     'lane',
     'control',
-    'addresses advertise announce announced ask-leader claim clock granted inform inform-layout inform-members layout members ping pong pre-vote propose proposed reconfigure reconfigured refusing renew replace replaced replacements resign survey surveyed vote voter-response yielded',
+    'addresses advertise announce announced ask-leader claim clock granted inform inform-layout inform-members layout members ping pong pre-vote propose proposed reconfigure reconfigured refusing renew replace replaced replacements resign running survey surveyed vote voter-response yielded',
   ],
   ['lane', 'copies', 'differing offer transfer transferred'],
   ['whenLate', 'drop', 'assign assign-many prepare read read-keys read-many read-register scan scan-live submit'],

@@ -25,7 +25,7 @@ import type {
   LeaderOperation,
 } from '../../../../src/core/protocol/submit-message.ts'
 import type { KeyspaceDefinition } from '../../../../src/core/model/options/keyspace-definition.ts'
-import type { ClockReading, Announced, Answer, ReadAnswers } from '../../../../src/core/protocol/message.ts'
+import type { ClockReading, Running, Announced, Answer, ReadAnswers } from '../../../../src/core/protocol/message.ts'
 import type { Ballot } from '../../../../src/core/base/ballot.ts'
 import type {
   DottedRecord,
@@ -335,6 +335,7 @@ type AnyAnswer =
   | Granted
   | Refusing
   | ClockReading
+  | Running
   | KnownAddresses
   | KnownReplacements
   | KnownLayout
@@ -710,6 +711,7 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
     detail: fc.string({ unit: 'binary', maxLength: 40 }),
   }),
   fc.record({ kind: kind('pong'), sentAt: fc.double({ min: 0, max: 1e12, noNaN: true }), clock: whole, ...boot }),
+  fc.record({ kind: kind('running'), since: fc.nat() }),
   fc.record({ kind: kind('clock'), sentAt: fc.nat(), wallMs: fc.integer() }),
   fc.record({ kind: kind('refusing'), duties: fc.nat({ max: 255 }) }),
   fc.record({

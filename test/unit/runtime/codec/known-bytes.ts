@@ -74,6 +74,7 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '0c 000000000000f83f 0000000000000040 0000000000000840 0000000000001040',
   ],
   [{ kind: 'refusing', duties: 6 }, '54 06'],
+  [{ kind: 'running', since: 2 }, 'be 0000000000000040'],
   [{ kind: 'clock', sentAt: 1, wallMs: 2 }, 'b4 000000000000f03f 0000000000000040'],
   [{ kind: 'granted', client: 'a', may: ['lead b'] }, '5e 010061 0100 06006c6561642062'],
   [{ kind: 'advertise', url: 'ws://h:1', revision: 2 }, '55 080077733a2f2f683a31 0000000000000040'],

@@ -23,7 +23,7 @@ import { SEARCH } from '../../../support/effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 94
+const KINDS = 95
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
@@ -46,6 +46,7 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'pong',
   'refusing',
   'clock',
+  'running',
   'granted',
   'addresses',
   'replacements',

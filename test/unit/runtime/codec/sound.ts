@@ -49,6 +49,7 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
       .map((digest, i) => flawOf({ kind: 'read-answer', id, round, digest, record: records[i] }, limits))
       .find(Boolean)
   }
+  if (message.kind === 'running') return undefined
   if (message.kind === 'refusing' || message.kind === 'clock' || message.kind === 'granted') return undefined
   if (message.kind === 'inform' || message.kind === 'replacements') {
     for (const { number } of message.replacements) whole(number, 'the number')
