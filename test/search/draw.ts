@@ -174,7 +174,7 @@ function ofStarts(dice: Dice): Omit<Overlapping, 'seed'> {
     drops: dice.one(0, 1, 1, 1),
     atMs,
   } as const
-  const strays = { kind: 'stray volumes', at: dice.below(4), forMs: 60_000, atMs } as const
+  const strays = { kind: 'stray volumes', at: dice.below(2), forMs: 60_000, atMs } as const
   const events: Timed[] = hasStrays
     ? [
         { ...strays, ...(dice.oneIn(2) && { flaw: 'late network' }) },

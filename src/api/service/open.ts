@@ -278,7 +278,14 @@ async function openFromPlan(
   if (options.dataDir === undefined) await checkFolder(path.resolve(FOLDER), id)
   if (id === undefined) return openFolder({ ...options, dataDir, onFatal }, { othersWithinMs })
   if (options.dataDir === undefined) await prepareFolder(path.dirname(dataDir))
-  const store = await openNode({ ...options, id, dataDir, onFatal })
+  const { firstStart, ...named } = options
+  if (firstStart !== undefined)
+    log(
+      options.logger,
+      'warn',
+      'quorate: firstStart (QUORATE_FIRST_START) is not used: it is for a fleet, and this replica has an id',
+    )
+  const store = await openNode({ ...named, id, dataDir, onFatal })
   store.host.handOver = { othersWithinMs }
   return store
 }

@@ -267,7 +267,11 @@ export class FleetSteward implements Steward {
     return afterMeeting({ bootstrapNumber: this.#inputs.bootstrapNumber, fleet }, rivals, {
       isWritten: definitions.size > 0 || voter.voted > 0,
       isEstablished: this.#isOlderThan(ESTABLISHED_BEATS),
-      run: { since, establishedAt: since + Math.ceil(ESTABLISHED_BEATS * options.heartbeatMs) },
+      run: {
+        since,
+        establishedAt: since + Math.ceil(ESTABLISHED_BEATS * options.heartbeatMs),
+        members: now.holders.filter((holder) => this.#config.usable(holder, this.#now.monoMs)).length,
+      },
       members: now.holders.length,
       term: voter.voted + FLOOR_GAP,
     })

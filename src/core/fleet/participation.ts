@@ -212,7 +212,10 @@ export class Participation {
     if (replica === undefined) return undefined
     if (replica.layout.fleet?.hasYielded === true) return this.#yield(nowMs)
     if (state.kind === 'joining' && state.challenges !== undefined)
-      return this.#limited(this.#challenge(state, { sighting, replica }, { nowMs, wallMs }), nowMs)
+      return this.#limited(
+        this.#challenge(state, { sighting, replica, origin: origin as Origin }, { nowMs, wallMs }),
+        nowMs,
+      )
     this.rivals = this.#opened === undefined ? [] : this.#rivalsIn(sighting)
     this.listsOnlyLive = listsOnlyLive(sighting)
     if (this.#mustReplace(replica, nowMs)) return this.#restart({ why: replica.impasse, isOut: true }, nowMs)
@@ -362,18 +365,26 @@ export class Participation {
 
   #challenge(
     state: Extract<State, { kind: 'joining' }>,
-    { sighting, replica }: { readonly sighting: Sighting; readonly replica: ReplicaView },
+    {
+      sighting,
+      replica,
+      origin,
+    }: { readonly sighting: Sighting; readonly replica: ReplicaView; readonly origin: Origin },
     { nowMs, wallMs }: Readonly<Record<'nowMs' | 'wallMs', number>>,
   ): Action | undefined {
     const { heartbeatMs, folder } = this.#policy
-    const outcome = stateOfChallenge(state.challenges as number, { ...replica, sighting }, { wallMs, heartbeatMs })
+    const outcome = stateOfChallenge(
+      state.challenges as number,
+      { ...replica, sighting, origin },
+      { wallMs, heartbeatMs },
+    )
     const why = `other processes have started a cluster without the data in ${folder}`
     this.rivals = outcome === 'undecided' ? this.#rivalsIn(sighting) : []
     if (outcome === 'void') return this.#restart({ why, isOut: false }, nowMs)
     if (outcome === 'won') return void (state.challenges = undefined)
     const next = hasMajority(replica)
       ? 'The two clusters are deciding which one goes on'
-      : 'That cluster gives way if most of the processes with data start within its first five minutes'
+      : 'Start the other processes with data now: only a majority of them can make that cluster give way'
     return { kind: 'wait', why: `${why}. ${next}` }
   }
 

@@ -66,14 +66,15 @@ function isStronger(one: Rival, other: Rival): boolean {
   return (own.map((rank, at) => rank - (theirs[at] as number)).find((difference) => difference !== 0) ?? 0) > 0
 }
 
-/**
- * What counts is for how long a cluster has kept running. Its age alone would let a forgotten volume stop its successor. A cluster
- * of 0.7.0 claims no run, and then both sides leave runs out.
- */
+/** docs/internals/discovery.md has the reasons. A cluster of 0.7.0 claims no run, and then both sides leave runs out. */
 function ranksOf({ bootstrapNumber, fleet }: Rival, rival: Rival): readonly number[] | undefined {
-  if (fleet?.claim === undefined) return undefined
+  if (fleet?.claim === undefined || rival.fleet?.claim === undefined) return undefined
   const { isWritten, isEstablished, members, run } = fleet.claim
-  const theirs = rival.fleet?.claim?.run
-  const [hasHeadStart, since] = run && theirs ? [run.establishedAt <= theirs.since, run.since] : [false, 0]
-  return [isWritten, isEstablished, hasHeadStart, members, -since, -fleet.createdAt, -bootstrapNumber].map(Number)
+  const { createdAt, claim: theirs } = rival.fleet
+  const byAge = [-fleet.createdAt, -bootstrapNumber]
+  if (run === undefined || theirs.run === undefined) return [isWritten, isEstablished, members, ...byAge].map(Number)
+  const hasKeptRunning = isEstablished && run.establishedAt <= createdAt
+  const isBackInTime = !theirs.isEstablished && fleet.createdAt < createdAt && createdAt < run.since
+  const byRun = [hasKeptRunning, isBackInTime, run.members, isEstablished ? -run.since : 0]
+  return [isWritten, isEstablished, ...byRun, ...byAge].map(Number)
 }

@@ -208,7 +208,7 @@ function besideOthers(start: Start, clusters: readonly FoundCluster[], facts: Ch
   if (other === undefined) return start
   if (origin === undefined) return { kind: 'inspect', slot }
   const isOfFleet = isFromHere(origin, { service, url: sighting.site as string })
-  if (isOfFleet && others.length === 1 && hasLiveMajority(other) && mayBeChallenged(other, facts))
+  if (isOfFleet && others.length === 1 && hasLiveMajority(other) && mayBeChallenged(other, origin, facts))
     return { ...start, challenges: other.bootstrapNumber }
   if (clusters.some(({ bootstrapNumber }) => bootstrapNumber === slot.bootstrapNumber)) return start
   // A stray volume without a majority must not keep a fleet from restarting. Data that needs others cannot serve by itself.

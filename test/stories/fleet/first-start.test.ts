@@ -182,3 +182,52 @@ test.for([{}, { size: 3 }])(
       expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
     }),
 )
+
+test.for([{}, { size: 3 }])(
+  'a fleet with %j that is a minute old returns beside three empty processes: its data wins',
+  (settings) =>
+    inRack(settings, async (rack) => {
+      const stores = watched()
+      await settledFleet(rack, 'abc')
+      await rack.node('a').map('carts').setMany(ENTRIES)
+      rack.crash('abc')
+      await Promise.all(['d', 'e', 'f'].map((name) => rack.fleet(name, stores.of(name))))
+      await rack.node('d').map('carts').set('early', 1)
+      await rack.fleet('abc')
+      expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+    }),
+)
+
+test('a fleet restarts all at once while one process runs a cluster of its own unseen: the fleet goes on', () =>
+  inRack({}, async (rack) => {
+    const stores = watched()
+    await settledFleet(rack, 'abc')
+    await rack.node('a').map('carts').setMany(ENTRIES)
+    rack.cutOff('d')
+    await rack.fleet('d', stores.of('d'))
+    await rack.node('d').map('carts').set('visitor', 1)
+    await sleep(6 * MINUTE_MS)
+    rack.crash('abc')
+    await Promise.all(['a', 'b', 'c'].map((name) => rack.fleet(name, stores.of(name))))
+    rack.heal()
+    await sleep(MINUTE_MS)
+    expect(stores.ended).toEqual(['d'])
+  }))
+
+test.for([{}, { size: 3 }])(
+  'the volume of a lone process runs first when a fleet with %j restarts: it gives way',
+  (settings) =>
+    inRack({}, async (rack) => {
+      const stores = watched()
+      await rack.fleet('d')
+      await rack.node('d').map('carts').set('old', 1)
+      rack.crash('d')
+      await rack.fleet('abc', settings)
+      await rack.node('a').map('carts').setMany(ENTRIES)
+      await sleep(6 * MINUTE_MS)
+      rack.crash('abc')
+      await rack.fleet('d', { ...settings, ...stores.of('d') })
+      await rack.fleet('abc', settings)
+      expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+    }),
+)

@@ -47,11 +47,15 @@ export interface Claim {
   readonly isWritten: boolean
   /** Whether it had run for longer than a split start lasts. */
   readonly isEstablished: boolean
-  /**
-   * Two readings of the wall clock: since when some replica of it has always been running, and when that had lasted for longer than a
-   * split start. Omitted by 0.7.0.
-   */
-  readonly run?: { readonly since: number; readonly establishedAt: number }
+  /** Omitted by 0.7.0. */
+  readonly run?: {
+    /** The wall clock since which some replica of it has always been running. */
+    readonly since: number
+    /** The wall clock at which that had lasted for longer than a split start. */
+    readonly establishedAt: number
+    /** The holders that run. */
+    readonly members: number
+  }
   readonly members: number
   /** Above the terms of all its leaders and locks. */
   readonly term: number
@@ -70,7 +74,7 @@ export function isFleetState({
   debts = [],
   lostZones = [],
 }: FleetState): boolean {
-  const claimed = [claim?.members ?? 0, claim?.term ?? 0, claim?.run?.since ?? 0, claim?.run?.establishedAt ?? 0]
+  const claimed = [claim?.members ?? 0, claim?.term ?? 0, ...Object.values(claim?.run ?? {})]
   const numbers = [createdAt, startedIn, size - 1, termFloor, ...claimed, ...beaten]
   return (
     [service, ...places, ...lostZones].every((text) => typeof text === 'string') &&

@@ -119,6 +119,7 @@ export function headlineSection(results: readonly HeadlineResult[]): Section {
         ? []
         : [
             `${readPercent} % of the calls are reads, since requests leave the rarer call out at random. The mean call takes ${results.map(({ name, meanUs }) => `${msText(meanUs)} ms (${name.replace(/:.*/, '')})`).join(', ')}.`,
+            'A question mark stands for a percentile that has too few calls of the rarer kind.',
           ]),
       'Fast writes skip a read that would precede them (`readFirst: false`). So a write can lose to an earlier one from a process whose clock is ahead, and reads would then be stale. That is why their row does not say "never".',
       'Only CP rules out that two conflicting updates both succeed.',

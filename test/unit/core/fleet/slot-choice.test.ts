@@ -12,7 +12,7 @@ interface Search {
 }
 
 /** Data from another address, whose replica was the only voter. */
-const origin = { service: undefined, url: 'ws://elsewhere', voters: 1 }
+const origin = { service: undefined, url: 'ws://elsewhere', voters: 1, createdAt: 0 }
 
 function factsOf({ size, atMs = 60_000, sighting }: Search): ChoiceFacts {
   const times = { heartbeatMs: HEARTBEAT_MS, silentMs: SILENT_MS, nowMs: atMs, searchedMs: atMs }
