@@ -11,7 +11,7 @@ export const SLOW = {
     'stories/advice/accuracy',
     'stories/backup/{restore-absent,round-trips,ways-back}',
     'stories/calls/{own-replica,retry-advice}',
-    'stories/fleet/{deploys,folders,lost-majority,node-life,one-cluster,only-copies,replaced,resting,sole-votes,takeover}',
+    'stories/fleet/{deploys,first-start,folders,lost-majority,node-life,one-cluster,only-copies,replaced,resting,sole-votes,takeover}',
     'stories/levels/!(quorum-systems)',
     'stories/links/{copies,distance,links}',
     'stories/locks/majority',

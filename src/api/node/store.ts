@@ -353,7 +353,7 @@ export abstract class Store {
    * change needs every replica. If a replica becomes unreachable half-way, reads and writes need both the old and the
    * new quorums. That lasts until the nodes finish the change by themselves, or you repeat the call. `timeoutMs`
    * applies to each step. Keys move for as long as it takes, unless unreachable members hold the move up for that time, or by default for
-   * a minute.
+   * 140 seconds.
    *
    * Throws `QUORATE_INVALID_OPTION` for an option that cannot be changed and for an unknown keyspace, `QUORATE_QUORUMS_DISJOINT`,
    * `QUORATE_UNAVAILABLE`, `QUORATE_TIMEOUT`, `QUORATE_FORBIDDEN`, `QUORATE_ABORTED`, `QUORATE_CLOSED`.

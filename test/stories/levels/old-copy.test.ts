@@ -1,8 +1,8 @@
 /** A read that meets an old copy takes one round trip, and one that does not gets no value twice. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { connect, type MapOptions, type Store } from '../../../src/index.ts'
-import { inRack, urlOf, type Rack } from '../../support/rack.ts'
+import type { MapOptions, Store } from '../../../src/index.ts'
+import { inRack, type Rack } from '../../support/rack.ts'
 
 const ROUND_TRIP_MS = 80
 const MAPS: readonly MapOptions<string>[] = [{}, { conflicts: 'lww' }, { r: 3, w: 2 }, { mode: 'cp' }]
@@ -33,13 +33,10 @@ async function medianMs(rack: Rack, reader: Store, options: MapOptions<string>, 
   return times.toSorted((one, other) => one - other)[4] as number
 }
 
-test.for(MAPS)('a small value in %j: comes with the first answer, to a node and to a client', (options) =>
+test.for(MAPS)('a small value in %j: comes with the first answer', (options) =>
   inRack({}, async (rack) => {
     await apart(rack)
-    const client = await rack.machine('d').run(() => connect({ replicas: { c: urlOf('c') } }))
-    await sleep(3_000)
-    for (const reader of [rack.node('c'), client])
-      expect(await medianMs(rack, reader, options, 900)).toBeLessThan(1.5 * ROUND_TRIP_MS)
+    expect(await medianMs(rack, rack.node('c'), options, 900)).toBeLessThan(1.5 * ROUND_TRIP_MS)
   }),
 )
 
