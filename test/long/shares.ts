@@ -136,7 +136,7 @@ const LONG_ROWS: Readonly<Record<string, readonly RegExp[]>> = {
   'real/process/serve': [/a wiped directory/, /SIG(INT|HUP) under load/],
   'real/process/slow-links': [/^writes that use half/],
   'real/process/surroundings': [/through a new handle, after "await/],
-  'real/process/upgrade': [/with hints waiting/, /from 0\.5\.0/, /with few copies/],
+  'real/process/upgrade': [/with hints waiting/, /with few copies/],
   'real/runtime/fast-requests': [
     /^(writes with siblings|batches of the same process).*on disk/,
     /on disk, (with room|of the only copy)/,

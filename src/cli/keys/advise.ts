@@ -21,7 +21,8 @@ export const adviseCommand: Command = {
   notes: `Each row has the time of a read and of a write (the median and the 99th percentile), the share of reads that would
 return an old value, and how many replicas of a key can fail while reads and writes go on. With zones, a further column says
 whether they go on without a whole zone. "never" is proved, and any other share is a range for the watched period. A dash stands
-for a time with too few calls, or at which calls would have failed. A recommended setting that survives less than the current one says so.
+for a time with too few calls, or at which calls would have failed.
+A recommended setting that survives less than the current one says so.
 
 The command only watches: it writes no key and changes no setting. It sees the calls of the members, and not those of clients.
 A client with restricted rights has to be allowed to read every key of the map.

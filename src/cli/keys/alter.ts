@@ -28,7 +28,8 @@ export const alterCommand: Command = {
   },
   notes: `Options that you omit keep their values. However, if you give only one Paxos phase, or an expression for only one of --read
 and --write, the other quorum is derived. A keyspace with a leader cannot be changed.
-Calls continue during the change. Programs that still pass the old options use the new ones. After a further change they no longer start.
+Calls continue during the change. Programs that still pass the old options use the new ones.
+After a further change they no longer start.
 A change of --n needs only majorities, and ends when the keys are copied. Any other change needs all replicas.
 The command warns if the keyspace then survives fewer failures of replicas or zones.
 If the command fails half-way, repeat it. Until the change is complete, calls need both the old and the new quorums.

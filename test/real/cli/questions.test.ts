@@ -59,6 +59,8 @@ test('the metrics: have every series that an alert rule names, and the size of t
   const rules = await readFile(new URL('../../../docs/alerts.rules.yml', import.meta.url), 'utf8')
   const names = new Set(rules.match(/quorate_\w+/g))
   expect(names.size).toBeGreaterThan(7)
+  // Only a fleet has this series.
+  expect(names.delete('quorate_cluster_created_seconds')).toBe(true)
   expect([...names].filter((name) => !new RegExp(`^${name}[ {]`, 'm').test(text))).toEqual([])
   const { blocks, bsize } = await statfs(tmpdir())
   expect(text).toContain(`\nquorate_disk_size_bytes ${blocks * bsize}\n`)

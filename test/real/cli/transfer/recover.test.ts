@@ -124,7 +124,7 @@ test('in place: the one that is left gives up the others once they are named, an
     '--json',
   ])
   expect([JSON.parse(stdout), stderr]).toEqual([
-    { givenUp: ['b', 'c'], members: ['a'], mayLackWrites: ['carts', 'stock'] },
+    { givenUp: ['b', 'c'], members: ['a'], mayLackWrites: ['carts', 'stock'], servedAlone: ['carts', 'stock'] },
     '',
   ])
   for (const map of maps) expect(await map.update('k', (value) => Number(value) + 1)).toBe(2)
@@ -144,7 +144,12 @@ test('in place, after two replicas have come back empty: names the maps that can
   await a.repair()
   await cluster.kill('c')
   const { stdout } = await runCommand(recoverCommand, NOWHERE, ['--replica', a.url, '--confirm', 'c', '--json'])
-  expect(JSON.parse(stdout)).toEqual({ givenUp: ['c'], members: ['a', 'b'], mayLackWrites: ['carts', 'stock'] })
+  expect(JSON.parse(stdout)).toEqual({
+    givenUp: ['c'],
+    members: ['a', 'b'],
+    mayLackWrites: ['carts', 'stock'],
+    servedAlone: [],
+  })
   for (const map of maps) expect(await map.update('k', (value) => Number(value) + 1)).toBe(2)
 })
 

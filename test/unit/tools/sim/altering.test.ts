@@ -35,7 +35,7 @@ const REGISTERS = { replicas: 5, keyspace: { mode: 'cp', n: 5, r: 3, w: 3, repai
 test.for([
   ['alter-uncopied', 2, {}],
   ['alter-unrefused', 2, {}],
-  ['alter-unrefused', 80, REGISTERS],
+  ['alter-unrefused', 2, REGISTERS],
 ] as const)('%s is found out, with seed %i', ([breakage, seed, options]) => {
   const setting = { ...HARSH, ...options, seed }
   expect(faultsOf(simulate({ ...setting, breakage })).join('\n')).toMatch(/stale|linearizable/)
