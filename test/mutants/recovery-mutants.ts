@@ -48,8 +48,8 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'change-raises-no-counter',
     file: 'core/replica/changes.ts',
-    before: 'tombstoneGc.changed(change, before)\n    this.#parts.replica.recovery.recordsChanged()',
-    after: 'tombstoneGc.changed(change, before)',
+    before: 'expiredValues.changed(change)\n    this.#parts.replica.recovery.recordsChanged()',
+    after: 'expiredValues.changed(change)',
     breaks: 'the boot counter rises while a replica takes writes, so that an older copy is noticed',
     tests: RECOVERY,
   },

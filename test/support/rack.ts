@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openNode, type FleetOptions, type Node } from '../../src/index.ts'
+import { connect, openNode, type FleetOptions, type Node, type Store } from '../../src/index.ts'
 import { Wire } from '../../src/tools/virtual/wire.ts'
 import { runVirtual, type Machine, type VirtualWorld } from '../../src/tools/virtual/world.ts'
 
@@ -68,6 +68,12 @@ export class Rack {
       const peers = Object.fromEntries(others.map((other) => [other, urlOf(other)]))
       return founders.includes(id) ? { id, peers } : { id, join: Object.values(peers) }
     })
+  }
+
+  /** Connects a client to replicas with ids. */
+  client(name: string, replicas: string): Promise<Store> {
+    const urls = Object.fromEntries(replicas.split('').map((id) => [id, urlOf(id)]))
+    return this.machine(name).run(() => connect({ replicas: urls }))
   }
 
   async #open(

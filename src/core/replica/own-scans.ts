@@ -4,7 +4,7 @@
 import { TREE_SCAN } from '../anti-entropy/anti-entropy.ts'
 import type { RecordWrite } from '../model/records/record.ts'
 import type { ScanEffect } from '../protocol/step.ts'
-import { TOMBSTONE_SCAN } from '../tombstones/sweep.ts'
+import { EXPIRY_SCAN, TOMBSTONE_SCAN } from '../tombstones/sweep.ts'
 import { ERASER_SCAN } from '../registry/record-eraser.ts'
 import { HINT_SCAN } from '../offers/hint-offers.ts'
 import { LEFTOVER_SCAN } from '../offers/leftovers.ts'
@@ -17,7 +17,9 @@ export interface ScannedPage {
   readonly through?: string | undefined
 }
 
+const OWN_SCANS = new Set([TREE_SCAN, TOMBSTONE_SCAN, EXPIRY_SCAN, ERASER_SCAN, LEFTOVER_SCAN, HINT_SCAN])
+
 /** Whether the replica requested this scan for itself, so that no answer is sent. */
 export function isOwnScan({ to }: ScanEffect): boolean {
-  return to === TREE_SCAN || to === TOMBSTONE_SCAN || to === ERASER_SCAN || to === LEFTOVER_SCAN || to === HINT_SCAN
+  return OWN_SCANS.has(to)
 }

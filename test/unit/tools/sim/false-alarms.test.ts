@@ -227,9 +227,11 @@ describe('workloads', () => {
   })
 
   test('a clock that is an hour ahead: writes to no lww keyspace that is being dropped', () => {
-    const kindsWritten = (aheadMs: number): readonly string[] => {
+    const kindsOfRun = (aheadMs: number, seed: number): readonly string[] => {
       const cluster = new CalmCluster()
-      const { simulator, random, hosts, around, plan } = cluster
+      const { simulator, hosts, around, plan } = cluster
+      // The workload has its own numbers, so that the messages of the store do not decide which kinds it draws.
+      const random = new Random(seed)
       const kinds = new Set<string>()
       for (const { config } of hosts) config.clock.set(aheadMs, 0)
       const { definition } = plan.keyspace
@@ -241,8 +243,10 @@ describe('workloads', () => {
           if (page?.entries.length === 1) kinds.add(stored.conflicts)
         }
       }
-      return [...kinds].toSorted()
+      return [...kinds]
     }
+    const kindsWritten = (aheadMs: number): readonly string[] =>
+      [...new Set([1, 2, 3, 4].flatMap((seed) => kindsOfRun(aheadMs, seed)))].toSorted()
     expect([kindsWritten(0), kindsWritten(3_600_000)]).toEqual([['lww', 'siblings'], ['siblings']])
   })
 
