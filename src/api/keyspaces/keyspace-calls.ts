@@ -1,4 +1,5 @@
 /** Calls that AP and CP keyspaces share. */
+import type { GetResult } from '../../core/ap/get.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
 import type { ResolvedCore } from '../../core/model/options/options.ts'
 import type { ScanCall } from '../../core/requests/coordinator-calls.ts'
@@ -23,6 +24,7 @@ import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
 import type { WriteOrder } from '../calls/write-order.ts'
 import type { Looking } from './keyspace-finder.ts'
+import { withReads } from './page-reads.ts'
 import type { Session } from './session.ts'
 import { SessionReads } from './session-reads.ts'
 import type { Feeds } from './watch-feed.ts'
@@ -93,20 +95,31 @@ export async function newOperation(config: KeyspaceConfig, key: string): Promise
   return whenOpen(config, NOTHING, async (keyspace) => operationName(config.newOperation(keyspace, key)))
 }
 
+/** Only a scan for live keys repairs, and needs `limits`. */
+type Scanning = Pick<KeyspaceConfig, 'gate' | 'name' | 'session'> & Partial<Pick<KeyspaceConfig, 'limits'>>
 type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive' | 'omitsValues' | 'skipsWithinMs'>
 
+/** A page repairs its keys with up to this share of the calls that may be in flight. */
+const REPAIRS_SHARE = 1 / 8
+/** A page without values says nothing of their size. */
+const BLIND_REPAIRS_MAX = 64
+
 /** @internal */
-export function pageOf(
-  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name' | 'session'>,
-  where: Scanned,
-  options: ScanOptions,
-): Promise<ScanResult> {
+export function pageOf(config: Openable & Scanning, where: Scanned, options: ScanOptions): Promise<ScanResult> {
   const { signal } = options
   const level = levelIn(options)
   const read = (keyspace: Keyspace, timeoutMs: number | undefined): Promise<ScanResult> => {
     const call = { kind: 'scan', tag: new PassThrough<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
-    const { gate, session } = config
-    const page = start<ScanResult>(gate, call, signal)
+    const { gate, session, limits } = config
+    const repair = (key: string): Promise<GetResult> =>
+      start(gate, { kind: 'get', tag: new PassThrough<GetResult>(), keyspace, key, level, timeoutMs }, signal)
+    const atOnce = Math.min(
+      Math.ceil(REPAIRS_SHARE * (limits?.inFlightMax ?? 1)),
+      where.omitsValues ? BLIND_REPAIRS_MAX : Infinity,
+    )
+    const page = start<ScanResult>(gate, call, signal).then((found) => {
+      return found.unsettled === undefined ? found : withReads(found, { keys: found.unsettled, atOnce, read: repair })
+    })
     if (session === undefined || keyspace.definition.mode === 'cp') return page
     return page.then((found) =>
       new SessionReads({ session, gate, keyspace, level, timeoutMs, signal }).complete(found, where),
@@ -129,7 +142,7 @@ function doubling({ limit, isLive, omitsValues }: Scanned): Paging {
 
 /** @internal The records of a scan, page by page. */
 export async function* pagesOf(
-  config: Openable & Pick<KeyspaceConfig, 'gate' | 'name' | 'finder' | 'session'>,
+  config: Openable & Scanning & Pick<KeyspaceConfig, 'finder'>,
   range: Scanned,
   options: ScanOptions,
   paging: Paging = doubling(range),

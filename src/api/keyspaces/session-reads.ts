@@ -13,6 +13,7 @@ import type { Keyspace } from '../../core/requests/keyspace.ts'
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import type { CallOptions } from '../calls/call-options.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
+import { withReads } from './page-reads.ts'
 import type { Session } from './session.ts'
 
 interface SessionReadsConfig extends CallOptions {
@@ -47,26 +48,14 @@ export class SessionReads {
     return later
   }
 
-  /** The page with the session's own writes. It can be longer than was asked for, and can have deleted keys. */
-  async complete(
-    { entries, next }: ScanResult,
-    range: { readonly prefix: string; readonly after: string },
-  ): Promise<ScanResult> {
+  /** The page with the session's own writes. */
+  complete(page: ScanResult, range: { readonly prefix: string; readonly after: string }): Promise<ScanResult> {
     const { session, keyspace } = this.#config
     const isInPage = (key: string): boolean =>
       key.startsWith(range.prefix) &&
       compareKeys(key, range.after) > 0 &&
-      (next === undefined || compareKeys(key, next) <= 0)
-    const tracked = [...session.keysIn(keyspace.name)].filter(isInPage)
-    const records = new Map(entries.map(({ key, record }) => [key, record]))
-    const renew = async (key: string): Promise<void> => {
-      const later = await this.renew(key, records.get(key))
-      if (later?.record !== undefined) records.set(key, later.record)
-      else if (later !== undefined) records.delete(key)
-    }
-    for (let at = 0; at < tracked.length; at += READS_MAX)
-      await Promise.all(tracked.slice(at, at + READS_MAX).map(renew))
-    const sorted = [...records].toSorted(([one], [other]) => compareKeys(one, other))
-    return { kind: 'scan', entries: sorted.map(([key, record]) => ({ key, record })), next }
+      (page.next === undefined || compareKeys(key, page.next) <= 0)
+    const keys = [...session.keysIn(keyspace.name)].filter(isInPage)
+    return withReads(page, { keys, atOnce: READS_MAX, read: (key, record) => this.renew(key, record) })
   }
 }

@@ -74,19 +74,26 @@ export function clearingOf(options: ClearOptions): Clearing {
   }
 }
 
+export interface ListedKey {
+  readonly key: string
+  /** True if a concurrent delete or an expired value hides its values. Such a key is deleted too, and does not count. */
+  readonly isHidden?: boolean
+}
+
 /** Resolves to the number of deleted keys. Rejects with the first error, once no call is in flight. */
 export async function clearKeys(
-  keys: AsyncIterator<string>,
+  keys: AsyncIterator<ListedKey>,
   remove: (key: string) => Promise<unknown>,
   { onProgress, inFlightMax }: Pick<Clearing, 'onProgress'> & { readonly inFlightMax: number },
 ): Promise<number> {
-  let deleted = 0
+  let [deleted, hidden] = [0, 0]
   const errors: unknown[] = []
   const work = async (): Promise<void> => {
     try {
       for (let next = await keys.next(); next.done !== true && errors.length === 0; next = await keys.next()) {
-        await remove(next.value)
-        if (++deleted % PROGRESS_KEYS === 0) onProgress(deleted)
+        await remove(next.value.key)
+        if (next.value.isHidden === true) hidden++
+        else if (++deleted % PROGRESS_KEYS === 0) onProgress(deleted)
       }
     } catch (error) {
       errors.push(error)
@@ -96,6 +103,6 @@ export async function clearKeys(
   await keys.return?.()
   if (errors.length === 0) return deleted
   const isUntouched =
-    deleted === 0 && errors.every((error) => error instanceof QuorateError && error.outcome === 'none')
+    deleted + hidden === 0 && errors.every((error) => error instanceof QuorateError && error.outcome === 'none')
   throw isUntouched ? errors[0] : afterProgress(repeatable(errors[0]), '; other keys may be deleted')
 }

@@ -16,7 +16,7 @@ import {
 } from '../calls/call-options.ts'
 import type { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
 import { asCpRead, asCpWrite, checkMajority } from '../calls/cp-levels.ts'
-import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions } from './map.ts'
+import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions, Wanted } from './map.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
 import type { MapFound } from './watch-values.ts'
 import { allOf, guarded, MapValues, type Many } from '../calls/many.ts'
@@ -146,8 +146,11 @@ export class CpMap<V> implements MapBackend<V> {
     }
   }
 
-  async *pages(options: RangeOptions | undefined, wanted?: 'keys'): AsyncGenerator<Iterable<MapEntry<V>>> {
-    for await (const { key, entry } of this.#keyspace.list(wanted ?? 'entries', asCpRead(options, 'scan')))
+  async *pages(options: RangeOptions | undefined, wanted?: Wanted): AsyncGenerator<Iterable<MapEntry<V>>> {
+    for await (const { key, entry } of this.#keyspace.list(
+      wanted === undefined ? 'entries' : 'keys',
+      asCpRead(options, 'scan'),
+    ))
       yield [{ key, read: () => entry.value as V }]
   }
 }

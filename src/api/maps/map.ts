@@ -35,7 +35,7 @@ import {
 import type { OpeningOrder } from '../calls/opening-order.ts'
 import { called } from '../calls/tickets.ts'
 import { performance } from '../../runtime/system/timers.ts'
-import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
+import { clearingOf, clearKeys, type ClearOptions, type ListedKey } from './clear.ts'
 import type { VersionInfo } from '../keyspaces/entry.ts'
 import { allOf, checkPairs, gathered, hasFailedKeys, type MapValues, type Many } from '../calls/many.ts'
 import { lookingOf } from '../keyspaces/keyspace-calls.ts'
@@ -111,10 +111,12 @@ export interface MapDetails<V> {
 export type MapChange<V> = (value: V | undefined) => V | Promise<V>
 
 /** One entry of a scan. A value that cannot be decoded throws when it is read, and the scan continues. */
-export interface MapEntry<V> {
-  readonly key: string
+export interface MapEntry<V> extends ListedKey {
   readonly read: () => V
 }
+
+/** A scan for keys alone. `stored keys` includes those whose values are hidden. */
+export type Wanted = 'keys' | 'stored keys'
 
 /** A map over one mode of keyspace. Without a value, `write` deletes. */
 export interface MapBackend<V> {
@@ -135,7 +137,7 @@ export interface MapBackend<V> {
   getMany(keys: readonly string[], options: MapGetOptions | undefined): Promise<MapValues<V>>
   setMany(entries: Iterable<readonly [string, V]>, options: MapSetOptions | undefined): Promise<Many<Receipt>>
   /** A page has to be read to its end before the next is asked for. */
-  pages(options: MapRangeOptions | undefined, wanted?: 'keys'): AsyncGenerator<Iterable<MapEntry<V>>>
+  pages(options: MapRangeOptions | undefined, wanted?: Wanted): AsyncGenerator<Iterable<MapEntry<V>>>
   with(session: Session): MapBackend<V>
   /** @internal The same map with this `resolve`. Only in an AP keyspace. */
   resolving?(resolve: (siblings: V[]) => V): MapBackend<V>
@@ -319,7 +321,7 @@ export class ReplicatedMap<V = unknown> {
   clear(options: ClearOptions = NOTHING): Promise<number> {
     return called('clear', this, undefined, async () => {
       const { prefix, listing, call, fence, onProgress } = checked(() => clearingOf(options))
-      const keys = this.keys({ prefix, ...listing })
+      const keys = this.#storedKeys({ prefix, ...listing })
       const deleting = fence === undefined ? call : { ...call, fence }
       const deleted = await clearKeys(keys, (key) => this.delete(key, deleting), { onProgress, ...this.#settings })
       this.#settings.gate?.emptied({ keyspace: this, key: prefix, isPrefix: true })
@@ -521,7 +523,7 @@ export class ReplicatedMap<V = unknown> {
 
   /** Keys in order. */
   async *keys<_L extends Level>(options?: MapRangeOptions): AsyncGenerator<string> {
-    for await (const page of this.#pages(options, 'keys')) for (const { key } of page) yield key
+    for await (const page of this.#pages(options, 'keys', 'keys')) for (const { key } of page) yield key
   }
 
   /** @internal Entries whose values are read one by one. */
@@ -529,7 +531,15 @@ export class ReplicatedMap<V = unknown> {
     for await (const page of this.#pages(options, 'entries')) yield* page
   }
 
-  async *#pages(options: MapRangeOptions | undefined, method: Listing): AsyncGenerator<Iterable<MapEntry<V>>> {
+  async *#storedKeys(options: MapRangeOptions): AsyncGenerator<ListedKey> {
+    for await (const page of this.#pages(options, 'keys', 'stored keys')) yield* page
+  }
+
+  async *#pages(
+    options: MapRangeOptions | undefined,
+    method: Listing,
+    wanted?: Wanted,
+  ): AsyncGenerator<Iterable<MapEntry<V>>> {
     let pages: AsyncGenerator<Iterable<MapEntry<V>>> | undefined
     const begin = async (): Promise<IteratorResult<Iterable<MapEntry<V>>>> => {
       const backend = await this.#reader(this.#lookingFor(options, 'scan'))
@@ -538,7 +548,7 @@ export class ReplicatedMap<V = unknown> {
         const opening = backend.source.config.opening()?.then(() => backend)
         if (opening !== undefined) await this.#run(options, async () => {}, opening)
       }
-      pages = backend.pages(this.#leveled(options, 'scan'), method === 'keys' ? method : undefined)
+      pages = backend.pages(this.#leveled(options, 'scan'), wanted)
       return pages.next()
     }
     try {

@@ -10,7 +10,7 @@ import { hasValue, type Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { checked, NOTHING, type GetOptions, type ScanOptions } from '../calls/call-options.ts'
 import { called } from '../calls/tickets.ts'
-import { clearingOf, clearKeys, type ClearOptions } from './clear.ts'
+import { clearingOf, clearKeys, type ClearOptions, type ListedKey } from './clear.ts'
 import { newOperation } from '../keyspaces/keyspace-calls.ts'
 import { checkSession, type Session } from '../keyspaces/session.ts'
 import { TypedCalls, type MergeOptions, type TypedConfig } from './typed-calls.ts'
@@ -104,9 +104,9 @@ export abstract class TypedKeyspace<Value> {
     })
   }
 
-  async *#keys(options: ScanOptions): AsyncGenerator<string> {
+  async *#keys(options: ScanOptions): AsyncGenerator<ListedKey> {
     for await (const [key] of this.calls.scan(options, (versions) => hasValue(this.type, versions) || undefined))
-      yield key
+      yield { key }
   }
 
   /** Keys in order with their values. */

@@ -18,6 +18,8 @@ export interface ScanResult {
   readonly entries: readonly { readonly key: string; readonly record: StoredRecord }[]
   /** The next page begins after this key; `undefined` at the end. */
   readonly next: string | undefined
+  /** @internal The keys of the page, listed or not, that a read has to repair first (live-scan.ts). Omitted if there are none. */
+  readonly unsettled?: readonly string[]
 }
 
 /** @internal */
