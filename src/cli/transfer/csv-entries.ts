@@ -9,12 +9,18 @@ import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.
 import { faultAt, newlinesIn, tooLong } from '../../runtime/system/text-file.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
 import { checkJsonSize } from './json-size.ts'
+import { refuseDump } from './other-stores.ts'
 
 const DELIMITERS = [',', ';', '\t', '|'] as const
 /** The most rows before the header. */
 const ROWS_ABOVE = 30
 /** As in spreadsheets. */
 const COLUMNS_MAX = 16_384
+
+const NULL_CELL = '\\N'
+const NULLS = 'cells with \\N, the NULL of PostgreSQL and MySQL, count as empty'
+const ESCAPE = /\\[\\nrt]/
+const ESCAPES = "backslashes are kept as they are. If they are escapes of PostgreSQL's COPY, export with FORMAT csv"
 
 interface Row {
   readonly line: number
@@ -34,8 +40,10 @@ export async function* csvEntries(
   let last: Row | undefined
   yield* entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
     if (row.cells.every((cell) => cell.trim() === '')) return undefined
-    if (table !== undefined) return table.entryOf((last = row))
-    if (titles.areIn(row.cells)) table = new Table(row, titles, { ...options, style })
+    if (table?.isHeader(row) === false) return table.entryOf((last = row))
+    if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
+    if (table !== undefined || titles.areIn(row.cells))
+      table = new Table(row, titles, { ...options, style, delimiter: form.delimiter })
     else if (!row.cells[0]?.startsWith('sep=')) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
@@ -83,6 +91,7 @@ async function formOf(head: string, titles: Titles): Promise<CsvForm> {
     for (const row of rows) if (row.cells.length > (widest?.cells.length ?? 0)) widest = row
   }
   if (best !== undefined) return best
+  refuseDump(head)
   const there = widest?.cells.map((cell) => shown(cell)).join(', ') ?? 'nothing'
   const wanted = titles.key.map((name) => shown(name)).join(' and ')
   throw faultAt(
@@ -174,16 +183,22 @@ function problemOf({ code, message }: CsvError): string {
   return message.replaceAll(/\s+/g, ' ')
 }
 
+type TableOptions = ReadOptions & { readonly style: NumberStyle; readonly delimiter: string }
+
 class Table {
   readonly #columns: readonly Column[]
-  readonly #options: ReadOptions & { readonly style: NumberStyle }
+  readonly #options: TableOptions
   /** The column of each part of the key. */
   readonly #key: ReadonlyMap<string, number>
   /** Whether the key has its own column, and is not a field of the value. */
   readonly #isKeyApart: boolean
+  /** The title of the key's first column, as `lower` gives it. */
+  readonly #keyTitle: string
   readonly #isBare: boolean
+  /** Whether `quorate export` has written the table, which knows no escapes and keeps the case of its titles. */
+  readonly #isOwn: boolean
 
-  constructor({ line, cells }: Row, titles: Titles, options: ReadOptions & { readonly style: NumberStyle }) {
+  constructor({ line, cells }: Row, titles: Titles, options: TableOptions) {
     const numbers = new Set(options.numberColumns.map(lower))
     this.#columns = cells.map((cell) => {
       const column = columnOf(unguarded(cell))
@@ -196,14 +211,28 @@ class Table {
     const [missing] = numbers
     if (missing !== undefined) throw faultAt(line, `no column has the title ${shown(missing)} that --number names`)
     this.#key = new Map(titles.key.map((key) => [key, names.findIndex((name) => lower(name) === lower(key))]))
+    this.#keyTitle = lower(cells[this.#key.get(titles.key[0] as string) as number] ?? '')
     this.#isKeyApart = options.keyFields.length === 0
     const keyAt = this.#isKeyApart ? this.#key.get(KEY_COLUMN) : undefined
     const others = names.filter((name, at) => at !== keyAt && name !== '' && name !== REST_COLUMN)
-    this.#isBare = others.length === 1 && others[0] === VALUE_COLUMN
+    this.#isOwn = names.includes(REST_COLUMN)
+    const [only = ''] = others.length === 1 ? others : []
+    this.#isBare = (this.#isOwn ? only : lower(only)) === VALUE_COLUMN
     this.#options = options
   }
 
-  entryOf({ line, cells }: Row): Incoming {
+  /** Files that were joined have a header each. Its titles can be in another order, and those of two exports can differ. */
+  isHeader({ cells }: Row): boolean {
+    if (!cells.some((cell) => lower(cell) === this.#keyTitle)) return false
+    const names = cells.map((cell) => lower(columnOf(cell).name))
+    if (this.#isOwn && names[0] === KEY_COLUMN && cells.at(-1) === `${REST_COLUMN}:json`) return true
+    const given = new Set(names)
+    return cells.length === this.#columns.length && this.#columns.every(({ name }) => given.has(lower(name)))
+  }
+
+  entryOf(row: Row): Incoming {
+    const { line } = row
+    const cells = this.#isOwn ? row.cells : this.#withoutNulls(row)
     const columns = this.#columns
     if (cells.length < columns.length) {
       throw faultAt(
@@ -230,6 +259,15 @@ class Table {
       line,
     )
     return { line, key, versions: [{ value: this.#put(fields, rest) }], chars }
+  }
+
+  /** The text formats of PostgreSQL and MySQL write NULL as `\N`, and escape line breaks, tabs and backslashes. */
+  #withoutNulls({ line, cells }: Row): readonly string[] {
+    if (!cells.some((cell) => cell.includes('\\'))) return cells
+    const { omissions, delimiter } = this.#options
+    if (cells.includes(NULL_CELL)) omissions.note(NULLS, line)
+    if (delimiter === '\t' && cells.some((cell) => ESCAPE.test(cell))) omissions.note(ESCAPES, line)
+    return cells.map((cell) => (cell === NULL_CELL ? '' : cell))
   }
 
   #keyParts(cells: readonly string[]): ReadonlyMap<string, string> {

@@ -1,7 +1,7 @@
 /**
  * `quorate import`: writes the entries of a file to a keyspace.
  */
-import { afterProgress, invalid } from '../../core/base/errors.ts'
+import { afterProgress } from '../../core/base/errors.ts'
 import type { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
 import type { Client } from '../../api/node/client.ts'
 import { datatypeOf, typedFor } from '../../http/json/typed-change.ts'
@@ -21,7 +21,7 @@ import { Failed } from '../terminal/failure.ts'
 
 export const importCommand: Command = {
   name: 'import',
-  summary: 'Import a file from quorate export, a CSV file, or an export of etcd, Consul or DynamoDB.',
+  summary: 'Import a file from quorate export, JSON, CSV, or an export of etcd, Consul, DynamoDB or MongoDB.',
   positionals: ['KEYSPACE', 'FILE'],
   options: {
     key: { value: 'FIELD', multiple: true, help: 'field or column that is the key; "key" by default' },
@@ -56,6 +56,7 @@ type Options = Omit<ReadOptions, 'entryCharsMax'>
 /** JSON can need six characters for a byte. */
 const CHARS_PER_VALUE_BYTE = 8
 const ENTRY_CHARS = { min: 8 * 2 ** 20, max: 500 * 2 ** 20 }
+const CHOSEN = 'keys with siblings got the version with the highest rank, which a map without resolve returns'
 const REPEATED = 'entries have the same key as an earlier one, and replace it'
 
 function readOptionsOf(input: Input): Options {
@@ -85,9 +86,15 @@ async function importInto(
 ): Promise<void> {
   const [name, file] = [input.positional(0), input.positional(1)]
   const map = await targetOf(client, name, input)
+  let siblings: Promise<ApKeyspace | undefined> | undefined
+  const askAgain = (error: unknown): never => {
+    siblings = undefined
+    throw error
+  }
   const importer = new Importer({
     map,
-    siblings: () => siblingsOf(client, name),
+    siblings: () => (siblings ??= siblingsOf(client, name, input).catch(askAgain)),
+    chose: (line) => options.omissions.note(CHOSEN, line),
     level: levelOf(input).level,
   })
   const progress = new Progress(output)
@@ -142,8 +149,11 @@ async function importAll(
   }
 }
 
-async function siblingsOf(client: Client, name: string): Promise<ApKeyspace> {
-  const keyspace = (await client.adopt(name)) ?? client.keyspace(name)
-  if (keyspace.mode === 'ap') return keyspace
-  throw invalid(`the entry has siblings, and keyspace ${name} has mode cp, which keeps one value for each key`)
+/** The keyspace, if it keeps siblings. One that does not exist yet will, unless the flags ask for another kind. */
+async function siblingsOf(client: Client, name: string, input: Input): Promise<ApKeyspace | undefined> {
+  const definition = await client.registered(name)
+  if (definition === undefined)
+    return modeOf(input) === 'cp' || input.text('type') !== undefined ? undefined : client.keyspace(name)
+  if (definition.conflicts !== 'siblings' || definition.type !== undefined) return undefined
+  return (await client.adopt(name)) as ApKeyspace | undefined
 }

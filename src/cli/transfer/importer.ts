@@ -6,15 +6,17 @@ import type { MapSetOptions, ReplicatedMap } from '../../api/maps/map.ts'
 import { Batches } from './batches.ts'
 import type { Incoming, IncomingVersion } from './incoming.ts'
 
-export interface Writable extends Pick<ReplicatedMap, 'has' | 'set'> {
+export interface Writable extends Pick<ReplicatedMap, 'has' | 'set' | 'delete'> {
   /** Whether a write has failed that may still take effect, and would then add to that of another import. */
   readonly mayCountTwice?: () => boolean
 }
 
 export interface Target {
   readonly map: Writable
-  /** For siblings. Rejects in a keyspace that has none. */
-  readonly siblings: () => Promise<ApKeyspace>
+  /** Resolves to `undefined` for a keyspace that keeps one value for each key. */
+  readonly siblings: () => Promise<ApKeyspace | undefined>
+  /** Told of each entry of whose siblings only the highest was written. */
+  readonly chose: (line: number) => void
   readonly level: Level | undefined
 }
 
@@ -49,19 +51,25 @@ export class Importer {
   }
 
   /** Whether anything was written. */
-  async #write({ key, versions }: Incoming): Promise<boolean> {
+  async #write({ key, line, versions }: Incoming): Promise<boolean> {
+    const { map, siblings, chose } = this.#target
     const nowMs = Date.now()
-    const live = versions.filter(({ expiresAtMs = Infinity }) => expiresAtMs > nowMs)
-    const [only, ...more] = live
-    if (only === undefined || live.every(({ value }) => value === undefined)) return false
-    if (more.length > 0) await this.#writeSiblings(key, live)
-    else await this.#target.map.set(key, only.value, { ...this.#level(), ...ttlOf(only, nowMs) })
+    const isLive = ({ expiresAtMs = Infinity }: IncomingVersion): boolean => expiresAtMs > nowMs
+    // The highest version hides the others, also once it has expired.
+    const last = versions.at(-1) as IncomingVersion
+    const highest = isLive(last) ? last : { value: undefined }
+    const kept = [...versions.slice(0, -1).filter(isLive), highest]
+    if (kept.every(({ value }) => value === undefined)) return false
+    const keyspace = kept.length > 1 ? await siblings() : undefined
+    if (keyspace !== undefined) await this.#writeSiblings(keyspace, key, kept)
+    else if (highest.value === undefined) await map.delete(key, this.#level())
+    else await map.set(key, highest.value, { ...this.#level(), ...ttlOf(highest, nowMs) })
+    if (keyspace === undefined && kept.length > 1) chose(line)
     return true
   }
 
   /** All use the context of one read, so each replaces the stored versions and none replaces another. */
-  async #writeSiblings(key: string, versions: readonly IncomingVersion[]): Promise<void> {
-    const keyspace = await this.#target.siblings()
+  async #writeSiblings(keyspace: ApKeyspace, key: string, versions: readonly IncomingVersion[]): Promise<void> {
     const { context } = await keyspace.get(key, atLevel(readLevelOf(this.#target.level)))
     for (const version of versions) {
       const options: PutOptions = { ...this.#level(), context }

@@ -20,10 +20,10 @@ export interface Incoming {
   readonly chars: number
 }
 
-export const FORMATS = ['json', 'csv', 'etcd', 'consul', 'dynamodb'] as const
+export const FORMATS = ['json', 'object', 'csv', 'etcd', 'consul', 'dynamodb'] as const
 
 export interface ReadOptions {
-  /** Detected by default. `json` is lines or a list of objects. */
+  /** Detected by default. `json` is lines or a list of objects, and `object` is one object of keys and values. */
   readonly format: (typeof FORMATS)[number] | undefined
   readonly encoding: string | undefined
   /** The size limit of a row, or of an element of a list. */
@@ -80,6 +80,20 @@ export async function* entriesOf<R>(
   }
 }
 
+/** The wrappers of MongoDB's Extended JSON that hold a text. */
+const WRAPPERS: ReadonlySet<string> = new Set(['$oid', '$uuid', '$numberInt', '$numberLong', '$numberDecimal', '$date'])
+
+/** mongoexport writes an id as `{"$oid":"65a1…"}`, and a UUID as binary data of subtype 4. */
+function unwrapped(part: unknown): unknown {
+  const [only, ...more] = typeof part === 'object' && part !== null ? Object.entries(part) : []
+  if (only === undefined || more.length > 0) return part
+  const [name, inner] = only as [string, { readonly base64?: unknown; readonly subType?: unknown } | null]
+  if (WRAPPERS.has(name)) return inner
+  if (name !== '$binary' || inner?.subType !== '04' || typeof inner.base64 !== 'string') return part
+  const digits = Buffer.from(inner.base64, 'base64').toString('hex')
+  return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
+}
+
 /** The key of an entry whose fields are known by name. Several fields are joined. */
 export function keyFrom(
   fields: ReadonlyMap<string, unknown>,
@@ -87,7 +101,7 @@ export function keyFrom(
   line: number,
 ): string {
   const parts = names.map((name, at) => {
-    const part = fields.get(name)
+    const part = unwrapped(fields.get(name))
     if (part === undefined || part === '') throw faultAt(line, `${shown(name)} is missing, so it cannot be the key`)
     if (typeof part !== 'string' && typeof part !== 'number' && typeof part !== 'bigint') {
       throw faultAt(line, `${shown(name)} is neither a text nor a number, so it cannot be the key`)

@@ -23,6 +23,11 @@ export function partsOf(pieces: AsyncIterable<string>, charsMax: number): AsyncG
   return split(pieces, new Splitter(charsMax, 'elements'))
 }
 
+/** The fields of an object, each whole. */
+export function fieldsOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
+  return split(pieces, new Splitter(charsMax, 'fields'))
+}
+
 /** Values that follow each other without a list around them, each on any number of lines, as `jq` prints them. */
 export function valuesOf(pieces: AsyncIterable<string>, charsMax: number): AsyncGenerator<readonly JsonPart[]> {
   return split(pieces, new Splitter(charsMax, 'values'))
@@ -53,11 +58,13 @@ interface OpenPart {
   depth: number
 }
 
+type Parts = 'elements' | 'fields' | 'values'
+
 class Splitter extends Tokenizer {
   readonly parts: JsonPart[] = []
   line = 1
   readonly #charsMax: number
-  readonly #into: 'elements' | 'values'
+  readonly #into: Parts
   /** Validates the tokens around the parts, with a `null` for each part. */
   readonly #frame = new TokenParser({ paths: [], keepStack: false, separator: '' })
   /** The brackets around the parts. */
@@ -69,7 +76,7 @@ class Splitter extends Tokenizer {
   /** Characters since the end of the last part. */
   #chars = 0
 
-  constructor(charsMax: number, into: 'elements' | 'values') {
+  constructor(charsMax: number, into: Parts) {
     super({ stringBufferSize: 64 * 1024 })
     // The tokenizer's decoder drops a leading U+FEFF from strings, and has no option to keep it.
     const strings = Reflect.get(this, 'bufferedString') as { decoder: unknown }
@@ -104,7 +111,8 @@ class Splitter extends Tokenizer {
     const closes = token === TokenType.RIGHT_BRACE || token === TokenType.RIGHT_BRACKET
     const isInList = this.#open.at(-1) === TokenType.LEFT_BRACKET
     if (this.#part === undefined && !closes && token !== TokenType.COMMA && token !== TokenType.COLON) {
-      const isField = this.#previous === TokenType.COLON && token !== TokenType.LEFT_BRACKET
+      const isField =
+        this.#previous === TokenType.COLON && (token !== TokenType.LEFT_BRACKET || this.#into === 'fields')
       if (isInList || isField || this.#into === 'values')
         this.#part = { line: this.line, joined: [], tokens: [], depth: 0 }
       else if (this.#open.length === 0 && !opens) throw faultAt(this.line, 'a value is outside the list')

@@ -5,9 +5,11 @@ import { parseValue } from '../../http/json/json-value.ts'
 import { decodeValue } from '../../api/values/value-codec.ts'
 import { entriesOf, keyFrom, type Incoming, type IncomingVersion, type ReadOptions } from './incoming.ts'
 import { faultAt, linesOf, type Line } from '../../runtime/system/text-file.ts'
-import { partsOf, valuesOf, type JsonPart } from './json-elements.ts'
+import { fieldsOf, partsOf, valuesOf, type JsonPart } from './json-elements.ts'
 import { isItem, itemOf } from './dynamo-item.ts'
 import { checkJsonSize, JSON_CHARS_MAX } from './json-size.ts'
+import { refuseDump, wrapperIn } from './other-stores.ts'
+import { checkFirstValue, readAhead } from './sole-object.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -32,7 +34,37 @@ const INDENTED = /[{[,][ \t]*[\r\n]\s*"/
  *
  * @param head the beginning of the text, without leading white space.
  */
-export function jsonEntries(
+export async function* jsonEntries(
+  head: string,
+  given: AsyncIterable<string>,
+  options: ReadOptions,
+): AsyncGenerator<readonly Incoming[]> {
+  const { format, keyFields, entryCharsMax } = options
+  const isOpen = format === undefined && keyFields.length === 0 && head.startsWith('{') && !ETCD.test(head)
+  if (isOpen) refuseDump(head)
+  const { text, isSoleObject } = isOpen
+    ? await readAhead(head, given, entryCharsMax)
+    : { text: given, isSoleObject: format === 'object' }
+  yield* isSoleObject ? fieldEntries(text, options) : listedEntries(head, text, options)
+}
+
+/** Each field of one object is an entry. */
+function fieldEntries(text: AsyncIterable<string>, options: ReadOptions): AsyncGenerator<readonly Incoming[]> {
+  let isFirstGuess = options.format === undefined
+  return entriesOf(fieldsOf(text, options.entryCharsMax), (part) => {
+    const { field: key, line } = part
+    if (key === undefined || part.isElement) throw faultAt(line, 'this is a list, and not an object of keys and values')
+    const value = valueIn(part, parseValue)
+    if (isFirstGuess) {
+      checkFirstValue(value, line)
+      options.omissions.note('the file is one object, so each of its fields is a key', line)
+    }
+    isFirstGuess = false
+    return { line, key, versions: [{ value }], chars: part.text.length }
+  })
+}
+
+function listedEntries(
   head: string,
   text: AsyncIterable<string>,
   options: ReadOptions,
@@ -81,24 +113,29 @@ function etcdEntry(part: JsonPart, options: ReadOptions): Incoming | undefined {
   return undefined
 }
 
-function parsed({ line, text, isLast }: Line, parse: (text: string) => unknown): Fields {
-  let value: unknown
+function valueIn({ line, text, isLast }: Line, parse: (text: string) => unknown): unknown {
   try {
     checkJsonSize(text)
-    value = parse(text)
+    return parse(text)
   } catch (error) {
     if (error instanceof QuorateError) throw faultAt(line, error.message)
     if (isLast) throw faultAt(line, 'the file ends in the middle of this line: it is cut off')
     throw faultAt(line, `no valid JSON: ${(error as Error).message.replaceAll(/\s+/g, ' ')}`)
   }
+}
+
+function parsed(part: Line, parse: (text: string) => unknown): Fields {
+  const value = valueIn(part, parse)
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
-  throw faultAt(line, 'not an object: each line must hold one, such as {"key":"alice","value":5}')
+  throw faultAt(part.line, 'not an object: each line must hold one, such as {"key":"alice","value":5}')
 }
 
 /** An object of another program, whole, under the key that is one of its fields. */
 function objectEntry(part: Line, options: ReadOptions): Incoming {
   const value = parsed(part, parseValue)
   const key = keyFrom(new Map(Object.entries(value)), options, part.line)
+  const wrapper = options.keyFields[0] === 'key' ? wrapperIn(value) : undefined
+  if (wrapper !== undefined) options.omissions.note(`each object is stored whole, but looks like ${wrapper}`, part.line)
   return { line: part.line, key, versions: [{ value }], chars: part.text.length }
 }
 
@@ -106,16 +143,24 @@ const VERSION_FIELDS = ['value', 'encoded', 'expiresAt']
 const ENTRY_FIELDS = ['key', ...VERSION_FIELDS, 'siblings']
 const SIBLING_FIELDS = [...VERSION_FIELDS, 'deleted']
 
+const AS_VALUES = 'If lines are whole values, name the field that is the key with --key'
+const AS_OBJECT = 'If each field is a key, give --format object'
+
 /** A line of `quorate export`. */
 function ownEntry(part: Line): Incoming {
   const { line } = part
   const fields = parsed(part, parseValue)
   const { key, siblings } = fields
+  const wrapper = wrapperIn(fields)
+  if (wrapper !== undefined) throw faultAt(line, `this looks like ${wrapper}`)
   if (typeof key !== 'string') {
     const names = Object.keys(fields).join(', ') || 'no fields'
-    throw faultAt(line, `"key" is missing. If another field is the key, name it with --key; found: ${names}`)
+    throw faultAt(
+      line,
+      `"key" is missing. If another field is the key, name it with --key; found: ${names}. ${AS_OBJECT}`,
+    )
   }
-  checkFields(fields, ENTRY_FIELDS, line)
+  checkFields(fields, ENTRY_FIELDS, line, `${AS_VALUES}. ${AS_OBJECT}`)
   if (siblings === undefined) return { line, key, versions: [versionOf(fields, line)], chars: part.text.length }
   if (!Array.isArray(siblings) || siblings.length === 0) throw faultAt(line, '"siblings" is not a list of versions')
   const versions = (siblings as readonly unknown[]).map((sibling) => {
@@ -127,10 +172,9 @@ function ownEntry(part: Line): Incoming {
 }
 
 /** Unknown fields are refused, so that no data is silently lost. */
-function checkFields(fields: Fields, known: readonly string[], line: number): void {
+function checkFields(fields: Fields, known: readonly string[], line: number, advice = AS_VALUES): void {
   for (const name in fields) {
     if (known.includes(name)) continue
-    const advice = 'If lines are whole values, name the field that is the key with --key'
     throw faultAt(line, `unknown field ${shown(name)}; known are ${known.join(', ')}. ${advice}`)
   }
 }
@@ -181,7 +225,11 @@ function pairOf(part: Line, store: 'etcd' | 'consul', { omissions }: ReadOptions
   // Revisions and flags can have more digits than a number keeps, and are not imported.
   const fields = parsed(part, JSON.parse)
   checkFields(fields, PAIR_FIELDS[store], line)
-  if (fields['lease']) omissions.note('leases of etcd are left out, so these keys do not expire', line)
+  if (fields['lease'])
+    omissions.note(
+      'leases of etcd are left out, so these keys do not expire. docs/operate/import-export.md has a script that keeps them',
+      line,
+    )
   if (fields['flags']) omissions.note('flags of Consul are left out', line)
   const source = store === 'etcd' ? 'etcdctl get -w json' : 'consul kv export'
   const key = store === 'etcd' ? textOf(fields['key'], source, line) : fields['key']

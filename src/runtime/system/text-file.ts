@@ -22,6 +22,10 @@ const NO_TEXT: Readonly<Record<string, string>> = {
   '53514c69746520666f726d6174203300': 'a database of SQLite: export its table as CSV or JSON',
   '5041523115': 'a Parquet file: convert it to CSV or JSON',
   '255044462d': 'a PDF document: export its data as CSV or JSON',
+  '524544495330':
+    'a snapshot of Redis: start Redis on it, and copy the keys with the script in docs/operate/import-export.md',
+  '00000000000000000400000000000000':
+    'a snapshot of etcd: restore it, and import the output of etcdctl get --prefix "" -w json',
   '28b52ffd': 'compressed with zstd: unpack it, or compress it with gzip',
   fd377a585a00: 'compressed with xz: unpack it, or compress it with gzip',
   '425a683931415926': 'compressed with bzip2: unpack it, or compress it with gzip',

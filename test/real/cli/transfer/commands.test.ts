@@ -68,9 +68,31 @@ test('registers: are exported, and imported with --mode cp', async () => {
   expect(text).toBe('{"key":"milk","value":5}\n{"key":"tea","value":{"left":2}}\n')
   expect((await run('import', 'stock2', fileOf(text), '--mode', 'cp')).code).toBe(0)
   expect(await exported('stock2', '.jsonl')).toBe(text)
-  const siblings = await run('import', 'stock2', fileOf('{"key":"a","siblings":[{"value":1},{"value":2}]}'))
-  expect(siblings).toMatchObject({ code: 1, stdout: '' })
-  expect(siblings.stderr).toMatch(/line 1, key "a": .*mode cp.*one value/)
+})
+
+test.for([
+  ['a CP map', ['--mode', 'cp'], {}],
+  ['a map with lww', [], { conflicts: 'lww' }],
+  ['a map with siblings', [], {}],
+] as const)('siblings into %s: each key reads as in the exported map', async ([kind, flags, options]) => {
+  const name = kind.replaceAll(' ', '-')
+  if (flags.length === 0) await cluster.store.map(name, options).set('deleted', 'before')
+  const entries = {
+    two: [{ value: 1 }, { value: 2 }],
+    deleted: [{ value: 1 }, { deleted: true }],
+    expired: [{ value: 1 }, { value: 2, expiresAt: '2001-01-01T00:00:00Z' }],
+    written: [{ deleted: true }, { value: 3 }],
+  }
+  const text = Object.entries(entries).map(([key, siblings]) => JSON.stringify({ key, siblings }))
+  const { code, stderr } = await run('import', name, fileOf(text.join('\n')), ...flags)
+  expect([code, /got the version with the highest rank.*\(4, from line/.test(stderr)]).toEqual([
+    0,
+    !kind.endsWith('siblings'),
+  ])
+  expect([...(await cluster.store.map(name).getMany(Object.keys(entries)))]).toEqual([
+    ['two', 2],
+    ['written', 3],
+  ])
 })
 
 test.for([
@@ -183,15 +205,29 @@ test.for([
 test.for([
   ['numbers', (at: number) => at],
   ['objects', (at: number) => ({ name: `user ${at}`, tags: [] })],
-] as const)('an indented object of 30 MB of %s: is refused within a heap of 128 MB', async ([, valueOf]) => {
-  const entries = Array.from({ length: 1_500_000 }, (_, at) => [`key-${at}`, valueOf(at)])
-  const text = `${JSON.stringify(Object.fromEntries(entries), undefined, 1).slice(0, 30e6)}}`
-  const command = [sharedCli(), 'import', 'large', fileOf(text, '.json'), '--replica', cluster.urls['a'] as string]
-  await expect(promisify(execFile)(process.execPath, ['--max-old-space-size=128', ...command])).rejects.toMatchObject({
-    code: 1,
-    stderr: expect.stringMatching('line 1') as unknown,
-  })
-})
+] as const)(
+  'an indented object of 30 MB of %s, as one entry: is refused within a heap of 128 MB',
+  async ([, valueOf]) => {
+    const entries = Array.from({ length: 1_500_000 }, (_, at) => [`key-${at}`, valueOf(at)])
+    const text = `${JSON.stringify(Object.fromEntries(entries), undefined, 1).slice(0, 30e6)}}`
+    const command = [
+      sharedCli(),
+      'import',
+      'large',
+      fileOf(text, '.json'),
+      '--key',
+      'name',
+      '--replica',
+      cluster.urls['a'] as string,
+    ]
+    await expect(promisify(execFile)(process.execPath, ['--max-old-space-size=128', ...command])).rejects.toMatchObject(
+      {
+        code: 1,
+        stderr: expect.stringMatching('line 1') as unknown,
+      },
+    )
+  },
+)
 
 test('a formula behind a line end: begins no line of a CSV file, and comes back', async () => {
   const entries = { '\n=1': '\n=2', b: 'text\n@SUM(1)', c: ' =3' }

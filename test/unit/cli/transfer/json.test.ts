@@ -108,7 +108,7 @@ test.each<readonly [string, string | Uint8Array, RegExp]>([
     gzipSync(LINE.repeat(100)).subarray(0, 30),
     /^line \d+: the compressed file is cut/,
   ],
-  ['an unknown field', `${LINE}{"key":"b","value":1,"ttl":5}\n`, /^line 2: unknown field "ttl"/],
+  ['an unknown field', `${LINE}{"key":"b","value":1,"owner":5}\n`, /^line 2: unknown field "owner"/],
   ['no value', `${LINE}{"key":"b"}\n`, /^line 2: "value" is missing/],
   ['no key', `${LINE}{"id":"b"}\n`, /^line 2: "key" is missing.*found: id/],
   ['a time that is none', `${LINE}{"key":"b","value":1,"expiresAt":"soon"}\n`, /^line 2: "expiresAt" is "soon"/],
@@ -128,7 +128,7 @@ test.for([
 
 test.for([
   ['{"header":{"revision":1},"id":"a"}', /^line 1: no answer of etcdctl .*"id"/],
-  ['[{"key":"a","flags":0,"value":""},\n{"key":"b","flags":0,"value":"","ttl":1}]', /^line 2: unknown field "ttl"/],
+  ['[{"key":"a","flags":0,"value":""},\n{"key":"b","flags":0,"value":"","owner":1}]', /^line 2: unknown field "owner"/],
   ['[{"key":"a","value":1}\n{"key":"b","value":1}]', /^line 2: no valid JSON/],
   ['[{"key":"a","value":[1 2]}]', /^line 1: no valid JSON/],
   ['[\n{"key":"a","value":12345678901234567890}]', /^line 2: .*digits/],
@@ -144,7 +144,7 @@ test.for([
   [
     '{"kvs":[{"key":"YQ==","value":"Yg==","lease":2868127417790673418}],"more":true}',
     [
-      '1 from line 1: leases of etcd are left out, so these keys do not expire',
+      '1 from line 1: leases of etcd are left out, so these keys do not expire. docs/operate/import-export.md has a script that keeps them',
       '1 from line 1: etcd has more keys than the file, which was made with --limit',
     ],
   ],

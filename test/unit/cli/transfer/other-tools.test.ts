@@ -1,0 +1,77 @@
+/** Files as other tools write them: each gives what the clean file gives, or a message that names the cause. */
+import { expect, test } from 'vitest'
+import { read } from '../../../support/transfer-files.ts'
+
+const ID = '65a1b2c3d4e5f60718293a40'
+const REDIS = '{"db":0,"key":"s","ttl":3600,"type":"string","value":"x","size":1}\n'
+
+test.for([
+  ['titles in capitals', 'Key,Value\r\na,x\r\n', { a: 'x' }, undefined],
+  ['an export of objects with a field Value', 'key,Value,*:json\na,x,\n', { a: { Value: 'x' } }, undefined],
+  ['NULL of PostgreSQL', 'key\tn\tm\na\t\\N\tx\n', { a: { m: 'x' } }, /NULL of PostgreSQL/],
+  ['escapes of PostgreSQL', 'key\tvalue\na\tx\\ny\n', { a: 'x\\ny' }, /FORMAT csv/],
+  ['an export with the text \\N', 'key,value,*:json\na,\\N,\nkey,value,\n', { a: '\\N', key: 'value' }, undefined],
+  [
+    'a repeated header',
+    'key,value\na,x\n\uFEFFKey,Value\nb,y\n',
+    { a: 'x', b: 'y' },
+    /1 from line 3: rows that repeat/,
+  ],
+  ['a second header in another order', 'key,n\na,1\nn,key\n2,b\n', { a: { n: '1' }, b: { n: '2' } }, /repeat/],
+  ['two exports', 'key,n:number,*:json\na,1,\nkey,value,*:json\nb,y,\n', { a: { n: 1 }, b: 'y' }, /repeat/],
+  ['a key that is named key', 'key,value\nkey,x\n', { key: 'x' }, undefined],
+  ['one object', '{"alice":5,"bob":[1,{"c":"}"}]}\n', { alice: 5, bob: [1, { c: '}' }] }, /one object/],
+  [
+    'one indented object',
+    '{\n  "a": null,\n  "b": {\n    "key": 1\n  }\n}\n',
+    { a: null, b: { key: 1 } },
+    /one object/,
+  ],
+] as const)('%s: is read as meant', async ([, text, entries, note]) => {
+  const found = await read(text)
+  expect([found.entries, found.problem]).toEqual([entries, undefined])
+  expect(found.notes?.join('\n') ?? 'none').toMatch(note ?? /^none$/)
+})
+
+test('one object that is larger than any entry: is read in pieces', async () => {
+  const entries = Object.fromEntries(Array.from({ length: 30_000 }, (_, at) => [`k${at}`, 'x'.repeat(50)]))
+  const found = await read(JSON.stringify(entries))
+  expect([found.lines.length, found.entries['k29999'], found.problem]).toEqual([30_000, 'x'.repeat(50), undefined])
+})
+
+test('--format object: takes an object with a field that is named key', async () => {
+  expect(await read('{"key":"a","id":1}', { format: 'object' })).toMatchObject({ entries: { key: 'a', id: 1 } })
+})
+
+test.for([
+  [{ $oid: ID }, ID],
+  [{ $numberLong: '9007199254740993' }, '9007199254740993'],
+  [{ $binary: { base64: 'ASNFZ4mrTe+BI0VniavN7w==', subType: '04' } }, '01234567-89ab-4def-8123-456789abcdef'],
+] as const)('mongoexport with the id %j', async ([id, key]) => {
+  const document = { _id: id, n: 1 }
+  expect((await read(JSON.stringify(document), { key: ['_id'] })).entries).toEqual({ [key]: document })
+})
+
+test.for([
+  ['lines of objects', `{"name":"${'x'.repeat(300_000)}"}\n{"name":"b"}\n`, /name it with --key/],
+  ['one record', '{"name":"a","_id":1}', /--key.*--format object/],
+  ['a cut-off object', '{"a":1,"b":', /cut off/],
+  ['redis-dump', REDIS, /dump of Redis: .* has a script/],
+  ['redis-dump-load', '{"s":{"type":"string","value":"x","ttl":5}}', /dump of Redis/],
+  ['commands of Redis', '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nx\r\n', /commands of Redis/],
+  ['a snapshot of Redis', 'REDIS0011 and more bytes', /snapshot of Redis/],
+  ['values with a ttl', '{"key":"a","value":1,"ttl":60}', /"ttl", which is not read as its expiry/],
+  ['etcdctl without -w json', '/config/a\nx\n/config/b\ny\n', /-w json/],
+  [
+    'etcdctl through jq',
+    '{"key":"YQ==","create_revision":2,"mod_revision":2,"value":"eA=="}',
+    /base64: import the unchanged/,
+  ],
+  ['version 2 of etcd', '{"action":"get","node":{"dir":true}}', /version 2 of etcd/],
+] as const)('%s: is refused with its cause, and nothing is read', async ([, text, problem]) => {
+  expect(await read(text)).toMatchObject({ lines: [], problem: expect.stringMatching(problem) as string })
+})
+
+test('a dump of Redis with --key: is stored whole, with a note', async () => {
+  expect((await read(REDIS, { key: ['key'] })).notes?.join()).toMatch(/stored whole.*dump of Redis/)
+})
