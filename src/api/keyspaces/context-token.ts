@@ -1,7 +1,7 @@
 /** Causal contexts as opaque tokens that an application can store, send in a header, and pass back. */
 import { Malformed, ByteReader, ByteWriter } from '../../runtime/codec/bytes.ts'
 import { RECORD_LIMITS, readContext, writeContext } from '../../runtime/codec/record-codec.ts'
-import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import { ofActors, type CausalContext } from '../../core/model/records/causal-context.ts'
 import { invalid } from '../../core/base/errors.ts'
 import { hasRuns } from '../../core/model/records/dot-cloud.ts'
 import { hashString } from '../../core/base/hash.ts'
@@ -11,6 +11,8 @@ const VERSION = 1
 /** The version of contexts with runs of dots. */
 const VERSION_WITH_RUNS = 2
 const TOKEN_CHARS_MAX = 65_536
+/** Half of what nginx takes for all headers of a response by default. */
+const HEADER_CHARS_MAX = 2_048
 
 /** The key of a context. The token contains its hash, since dots are meaningless for another key. */
 export interface KeyRef {
@@ -24,6 +26,20 @@ export function contextToken(context: CausalContext, ref: KeyRef): string {
   writer.uint32(keyHash(ref))
   writeContext(writer, context)
   return writer.view().toString('base64url')
+}
+
+/**
+ * A token that fits into an HTTP header. If the whole context does not, it keeps the actors of these versions, which is enough
+ * to replace them. The replicas of those versions remember what the versions had replaced.
+ */
+export function headerToken(
+  context: CausalContext,
+  versions: readonly { readonly actor: number }[],
+  ref: KeyRef,
+): string {
+  const whole = contextToken(context, ref)
+  if (whole.length <= HEADER_CHARS_MAX || versions.length === 0) return whole
+  return contextToken(ofActors(context, new Set(versions.map(({ actor }) => actor))), ref)
 }
 
 /** Throws `QUORATE_INVALID_OPTION` for text that is not a context token of this key. */

@@ -11,7 +11,7 @@ import type { PutResult } from '../../core/ap/put-plan.ts'
 import type { StoredRecord, Version } from '../../core/model/records/record.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
 import type { LostUpdates } from '../../runtime/telemetry/lost-updates.ts'
-import { contextToken, type KeyRef } from './context-token.ts'
+import { contextToken, headerToken, type KeyRef } from './context-token.ts'
 import { decodeValue } from '../values/value-codec.ts'
 import { withoutRevoked } from '../../core/model/records/revocation.ts'
 import { compareRanks, highestOf, rankOf, withoutSpentCopies, type Rank } from '../../core/model/records/rank.ts'
@@ -201,6 +201,13 @@ export class Entry<V> {
     return (this.#context ??= contextToken(contextOf(this.#record), { keyspace: this.#keyspace, key: this.#key }))
   }
 
+  /** @internal */
+  get headerContext(): string {
+    const record = this.#record
+    const versions = record?.kind === 'dotted' ? record.siblings : []
+    return headerToken(contextOf(record), versions, { keyspace: this.#keyspace, key: this.#key })
+  }
+
   /**
    * Returns the entry as plain data, in which `versions` have no values. The versions that are not deleted are in the
    * same order as `siblings`.
@@ -310,13 +317,20 @@ export class Put {
 
   /** @internal The result of a call of which this put was the last step. */
   after(earlier: EarlierSteps): Put {
-    const result = { kind: 'put', context: this.#result.context, receipt: this.receipt.after(earlier) } as const
+    const { context, actor } = this.#result
+    const result = { kind: 'put', context, actor, receipt: this.receipt.after(earlier) } as const
     return new Put(result, { keyspace: this.#keyspace, key: this.#key })
   }
 
   /** The causal context after the write. It covers this write, and everything that the context of the call had seen. */
   get context(): string {
     return contextToken(this.#result.context, { keyspace: this.#keyspace, key: this.#key })
+  }
+
+  /** @internal */
+  get headerContext(): string {
+    const { context, actor } = this.#result
+    return headerToken(context, actor === undefined ? [] : [{ actor }], { keyspace: this.#keyspace, key: this.#key })
   }
 
   toJSON(): Record<string, unknown> {

@@ -210,6 +210,7 @@ export class StoreMonitor {
         ...memberWarnings(layout, unreached, known),
         ...[...lacking, ...troubles.filter((trouble) => !stopping.includes(trouble))].map(({ message }) => message),
         ...(clockWarning === undefined ? [] : [clockWarning]),
+        ...this.#parts.gate.telemetry.largeContexts.warnings.values(),
       ],
       keyspaces: counted,
       groups: this.#groups(monoMs),

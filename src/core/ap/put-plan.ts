@@ -71,6 +71,9 @@ export interface PutResult extends Conflicts {
   readonly write?: WriteGuarantees | undefined
   /** The context of the call, plus this write. */
   readonly context: CausalContext
+  /** The same without this write, and the actor of its dot, which is 0 with `lww`. */
+  readonly seen?: CausalContext | undefined
+  readonly actor?: number | undefined
   readonly receipt: Receipt
 }
 
@@ -83,7 +86,7 @@ export class StoredWrite implements PutResult {
   readonly rank: Rank | undefined
   readonly outrankedBy: Rank | undefined
   readonly write: WriteGuarantees | undefined
-  readonly #seen: CausalContext
+  readonly seen: CausalContext
   readonly #version: Dot | Stamp
 
   constructor(
@@ -91,7 +94,7 @@ export class StoredWrite implements PutResult {
     version: Dot | Stamp,
     { write, receipt, beside, isReported, rank, outrankedBy }: Omit<PutResult, 'kind' | 'context'>,
   ) {
-    this.#seen = seen
+    this.seen = seen
     this.#version = version
     this.write = write
     this.receipt = receipt
@@ -101,9 +104,13 @@ export class StoredWrite implements PutResult {
     this.outrankedBy = outrankedBy
   }
 
+  get actor(): number {
+    return 'actor' in this.#version ? this.#version.actor : 0
+  }
+
   get context(): CausalContext {
     const version = this.#version
-    return 'actor' in version ? withDot(this.#seen, version) : joinContexts(this.#seen, clockContext(version))
+    return 'actor' in version ? withDot(this.seen, version) : joinContexts(this.seen, clockContext(version))
   }
 }
 

@@ -135,20 +135,24 @@ export class KvRoutes {
 async function* textsOf(
   entries: AsyncIterable<{ readonly key: string; readonly entry: Entry<unknown> }>,
 ): AsyncGenerator<{ readonly key: string; readonly text: string }> {
-  for await (const { key, entry } of entries) yield { key, text: entryText(key, () => entry.toJSON()) }
+  for await (const { key, entry } of entries) yield { key, text: entryText(key, () => dataOf(entry)) }
+}
+
+/** The body has the same context as the header, since a client may copy either one into its next request. */
+function dataOf(result: Entry<unknown> | Put): Record<string, unknown> & { readonly context: string } {
+  return { ...result.toJSON(), context: result.headerContext }
 }
 
 function entryAnswer(entry: Entry<unknown>): Answer {
-  const headers = { [CONTEXT_HEADER]: entry.context }
-  if (entry.found) {
-    const data = entry.toJSON()
-    return valueAnswer(200, data, headers, [data['value'], data['siblings']])
-  }
-  return jsonAnswer(404, { reason: entry.deleted ? 'deleted' : 'never-written', ...entry.toJSON() }, headers)
+  const data = dataOf(entry)
+  const headers = { [CONTEXT_HEADER]: data.context }
+  if (entry.found) return valueAnswer(200, data, headers, [data['value'], data['siblings']])
+  return jsonAnswer(404, { reason: entry.deleted ? 'deleted' : 'never-written', ...data }, headers)
 }
 
 function putAnswer(put: Put): Answer {
-  return jsonAnswer(200, put, { [CONTEXT_HEADER]: put.context })
+  const data = dataOf(put)
+  return jsonAnswer(200, data, { [CONTEXT_HEADER]: data.context })
 }
 
 function noSuchKeyspace(): Answer {

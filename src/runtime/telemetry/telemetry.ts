@@ -2,6 +2,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { QuorateError } from '../../core/base/errors.ts'
+import type { GetResult } from '../../core/ap/get.ts'
+import type { PutResult } from '../../core/ap/put-plan.ts'
+import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import type { Notice } from '../../core/protocol/notice.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { CallLatencies } from './call-times.ts'
@@ -13,6 +16,7 @@ import {
   type CallMessage,
   type NoticeMessage,
 } from './channels.ts'
+import { LargeContexts } from './large-contexts.ts'
 import { LostUpdates } from './lost-updates.ts'
 import { Tallies } from './tallies.ts'
 import { performance } from '../system/timers.ts'
@@ -39,12 +43,15 @@ export class Telemetry {
   readonly tallies: Tallies = new Tallies()
   /** @internal */
   readonly lostUpdates: LostUpdates
+  /** @internal */
+  readonly largeContexts: LargeContexts
   readonly #store: string
   readonly #fenced = new MessageCount()
 
   /** @param store its id. */
   constructor(store: string, warn: (text: string) => void) {
     this.lostUpdates = new LostUpdates(warn)
+    this.largeContexts = new LargeContexts(warn)
     this.#store = store
     subscribe(FENCED_CHANNEL, this.#fenced.add)
   }
@@ -61,6 +68,7 @@ export class Telemetry {
 
   noted(notice: Notice): void {
     this.tallies.add(notice)
+    if (notice.kind === 'dropped') this.largeContexts.warnings.delete(notice.keyspace)
     if (noticeChannel.hasSubscribers) noticeChannel.publish({ store: this.#store, notice } satisfies NoticeMessage)
   }
 
@@ -75,6 +83,8 @@ export class Telemetry {
     const operation = OPERATION[call.kind]
     const { name } = call.keyspace
     if (receipt !== undefined) this.times.took(name, operation, receipt.level, receipt.ms)
+    const context = receipt && contextIn(call, result)
+    if (context !== undefined) this.largeContexts.note(name, context)
     if (!callChannel.hasSubscribers || startedAtMs === 0) return
     callChannel.publish({
       'db.system.name': 'quorate',
@@ -117,6 +127,12 @@ export function traced<Out>(
 /** Calls a function of the application from within a call. */
 export function outsideSpan<In, Out>(own: (given: In) => Out, given: In): Out {
   return callTracing.hasSubscribers ? inSpan.run(false, own, given) : own(given)
+}
+
+function contextIn({ kind }: EndedCall, result: unknown): CausalContext | undefined {
+  if (kind === 'put') return (result as PutResult).seen
+  const record = kind === 'get' ? (result as GetResult).record : undefined
+  return record?.kind === 'dotted' ? record.context : undefined
 }
 
 function receiptOf(result: unknown): Receipt | undefined {

@@ -3,6 +3,7 @@
  */
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { contextToken } from '../../../src/api/keyspaces/context-token.ts'
 import { matching } from '../../unit/core/matching.ts'
 import { ask, put, serveCluster, SOME_TEXT, type Served } from '../../support/http.ts'
 import { inOneWorld } from '../../support/virtual-world.ts'
@@ -306,5 +307,42 @@ describe('a register', () => {
     await put(`${kv}/plain/x`, 1)
     const answer = await send('PUT', `${kv}/plain/x?mode=cp`, 1)
     expect([answer.status, await answer.json()]).toMatchObject([409, { code: 'QUORATE_KEYSPACE_MISMATCH' }])
+  })
+})
+
+describe('a key that a thousand replicas have written', () => {
+  const vector = Array.from({ length: 1_000 }, (_, at) => [at + 1, 1]).flat()
+  const grow = (key: string, value: string): Promise<unknown> =>
+    served.cluster
+      .node('b')
+      .keyspace('aged')
+      .put(key, value, { context: contextToken({ vector, cloud: [] }, { keyspace: 'aged', key }) })
+
+  test('has a context that fits into a header, and replaces just what its reader saw', async () => {
+    await grow('theme', 'first')
+    await grow('theme', 'second')
+    const read = await fetch(`${kv}/aged/theme`)
+    const context = read.headers.get(CONTEXT) as string
+    expect([context.length < 100, await read.json()]).toMatchObject([true, { context }])
+    await grow('theme', 'unseen')
+    await fetch(`${kv}/aged/theme`, { method: 'PUT', body: '"merged"', headers: { [CONTEXT]: context } })
+    const { siblings } = await served.cluster.node('c').keyspace<string>('aged').get('theme')
+    expect(siblings.toSorted()).toEqual(['merged', 'unseen'])
+  })
+
+  test('is deleted, and written again with the context of the delete', async () => {
+    await grow('gone', 'first')
+    const { headers } = await fetch(`${kv}/aged/gone`, { method: 'DELETE' })
+    await fetch(`${kv}/aged/gone`, { method: 'PUT', body: '1', headers: { [CONTEXT]: headers.get(CONTEXT) as string } })
+    expect((await served.cluster.node('c').keyspace('aged').get('gone')).versions).toMatchObject([{ value: 1 }])
+  })
+
+  test('causes one warning with a remedy in each process that uses it', async () => {
+    await grow('warned', 'first')
+    await served.cluster.node('c').map('aged').get('warned')
+    for (const name of 'bc')
+      expect(served.cluster.node(name).health().warnings).toEqual([
+        matching(/^a key of aged remembers 100\d replicas.*export the map/),
+      ])
   })
 })

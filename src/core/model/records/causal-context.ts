@@ -65,6 +65,12 @@ export function highestSeen(context: CausalContext, actor: number): number {
   return Math.max(seenUpTo(context, actor), highestIn(context.cloud, actor))
 }
 
+/** The part of a context that these actors have assigned. */
+export function ofActors({ vector, cloud }: CausalContext, actors: ReadonlySet<number>): CausalContext {
+  const isKept = (_: number, at: number, pairs: readonly number[]): boolean => actors.has(pairs[at & ~1] as number)
+  return { vector: vector.filter(isKept), cloud: cloud.filter(isKept) }
+}
+
 /** The union of two contexts. */
 export function joinContexts(a: CausalContext, b: CausalContext): CausalContext {
   if (a === b || isEmpty(b)) return a
