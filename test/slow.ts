@@ -17,7 +17,7 @@ export const SLOW = {
     'stories/locks/majority',
     'stories/maps/{bulk-calls,busy-keys,promises,scan-cost,updates,write-order}',
     'stories/members/{adding,members,moved-keys,moves,receipts,replacing-with-maps,reused-id,voter-leaves}',
-    'stories/repair/{empty-cluster,growth,journaled-deletes,returns,unflushed-dots}',
+    'stories/repair/{empty-cluster,growth,heirs,journaled-deletes,returns,unflushed-dots}',
     'stories/status/questions',
     'stories/watch/levels',
     'unit/adapters/level-conformance',

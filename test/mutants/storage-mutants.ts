@@ -14,8 +14,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'dots-unreserved',
     file: 'core/ap/dot-reservation.ts',
-    before: 'numbersRecord(1, [this.ordinal, 1])',
-    after: 'numbersRecord(1, [this.ordinal, 0])',
+    before: "this.#state === 'none' ? 0 : 1",
+    after: '0',
     breaks: 'a dot that left before a crash is not assigned again',
     tests: UNFLUSHED,
   },
@@ -70,7 +70,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'earlier-actor-forgotten',
     file: 'core/model/records/dotted-record.ts',
-    before: 'ordinalOf(sibling.actor, incarnation)',
+    before: 'ordinalOf(sibling.actor, incarnation, inherited)',
     after: 'sibling.actor === incarnation ? 0 : -1',
     breaks: 'a replica recognises retries of the writes of all its actors',
     tests: UNFLUSHED,

@@ -156,9 +156,14 @@ export class DotRequest {
     this.#sendTo(position, turn)
   }
 
-  /** Repeats the request to a replica that has just learned the keyspace, or has a new connection. */
+  /** Repeats the request to a replica that may have read it before. */
   repeat(position: number, turn: Turn): void {
     this.#asks++
+    this.#sendTo(position, turn)
+  }
+
+  /** Sends a request in the place of one that the replica has refused unread. That leaves no more doubt than before. */
+  replaceRefused(position: number, turn: Turn): void {
     this.#sendTo(position, turn)
   }
 

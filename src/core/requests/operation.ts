@@ -208,8 +208,14 @@ export abstract class Operation {
 
   /** The link to a replica is gone, so it cannot answer any more. */
   abstract lost(position: number, turn: Turn): void
-  /** Repeats the request to a replica that has just learned the keyspace, or has a new connection. */
+  /** Repeats the request to a replica, which may have read it before. */
   abstract again(position: number, turn: Turn): void
+
+  /** The replica has refused the request because it did not know the keyspace, and has now been sent the definition. */
+  onDefinitionSent(position: number, turn: Turn): void {
+    this.again(position, turn)
+  }
+
   /** Answers are overdue: asks further replicas, or repeats requests. */
   abstract hedge(turn: Turn): void
   /** A replica refuses connections from this process, or the other way round. */

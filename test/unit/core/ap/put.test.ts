@@ -62,3 +62,17 @@ test.for([
     expect(host.results).toMatchObject([{ code: 'QUORATE_LIMIT', outcome }])
   },
 )
+
+test('a replica that has just started refuses a write for its keyspace, and then for its recovery: another one is asked', () => {
+  const membership = membersNamed('abc')
+  const host = new HostedCoordinator({ membership, wallMs: WALL_MS, batches: false })
+  for (const replica of membership.members.keys()) host.meet(replica, { incarnation: 100 + replica })
+  const keyspace = host.keyspaceOf('carts', { mode: 'ap' })
+  const refuse = (sent: Sent, code: string): Sent =>
+    sentBy(host.respond(sent, { kind: 'refused', round: 0, code, detail: '' })).at(-1) as Sent
+  const [first] = sentBy(host.call({ kind: 'put', tag: 'put', keyspace, key: 'k', value: new Uint8Array(1) })) as [Sent]
+  const second = refuse(first, 'unknown-keyspace')
+  expect(second).toMatchObject({ to: first.to, message: { kind: 'assign', again: false } })
+  const third = refuse(second, 'catching-up')
+  expect([third.to === first.to, third.message.kind, host.results]).toEqual([false, 'assign', []])
+})
