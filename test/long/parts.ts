@@ -36,6 +36,10 @@ export const PARTS: Readonly<Record<string, Part>> = {
     args: [...VITEST, 'test/stories/repair/growth', '--testNamePattern', '^logins in'],
     env: LONG_EFFORT,
   },
+  year: {
+    has: 'a year of daily deploys in virtual time, in which nothing may grow',
+    args: script('test/long/year.ts'),
+  },
   models: {
     has: 'the models of layouts and moves, with many seeds',
     args: [...VITEST, '--mode', 'effort', 'test/unit/core/'],

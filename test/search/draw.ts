@@ -52,6 +52,7 @@ export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
   if (style === 'in-turn') return { style, seed, ...inTurn(dice) }
   if (seed % 5 === 3) return { style, seed, ...underLoad(dice) }
   if (seed % 10 === 4) return { style, seed, ...ofStarts(dice) }
+  if (seed % 20 === 9 || seed % 20 === 11) return { style, seed, ...ofDeploys(dice) }
   const drawn = seed % 10 === 2 || seed % 10 === 6 ? overZones(dice) : overlapping(dice)
   return {
     style,
@@ -191,6 +192,37 @@ function ofStarts(dice: Dice): Omit<Overlapping, 'seed'> {
   }))
   const steps = [...first, ...events, ...callsOf(dice, { setting, maps, events })]
   return { setting, maps, steps: steps.toSorted((a, b) => a.atMs - b.atMs) }
+}
+
+const DEPLOY_MS = 15_000
+/** An expired value is freed within this time after a replica has got it. */
+const FREEING_MS = 150_000
+
+/** A fleet without volumes is deployed several times, so that actors pass to heirs. A fault can meet each deploy. */
+function ofDeploys(dice: Dice): Omit<Overlapping, 'seed'> {
+  const { bytesPerMs: _, ...drawn } = recommendedOf(dice)
+  const hasCache = dice.oneIn(2)
+  const setting: Setting = { ...drawn, storage: dice.one('ephemeral', 'memory'), isTuned: true }
+  const deploys = times(dice.one(2, 3), (at): Timed[] => {
+    const atMs = 3_000 + at * DEPLOY_MS
+    const fault = eventOf(dice, dice.one('stop', 'stop', 'crash', 'outage', 'pause', 'cut', 'scale', 'reset'), setting)
+    const { flaw: __, ...flawless } = fault
+    const faults = dice.oneIn(3) ? [] : [{ ...flawless, atMs: atMs + dice.below(DEPLOY_MS) }]
+    return [{ kind: 'rollout', at: 0, forMs: 3_000, atMs }, ...faults]
+  }).flat()
+  // Some or all clocks run an hour ahead, for as long as it takes to free a value.
+  const clocks = times(hasCache && setting.hasShortGrace !== true ? dice.one(0, 1, setting.pods) : 0, (at): Timed => {
+    return { kind: 'wrong clock', at, byMs: 3_600_000, forMs: FREEING_MS, atMs: endOf(deploys) + DEPLOY_MS }
+  })
+  const maps = { p: { mode: 'ap' }, q: { mode: 'ap', type: dice.one('set', 'map') } } as const
+  const stories: Step[] = [
+    { kind: 'tallies', first: dice.below(9), forMs: endOf(deploys) + DEPLOY_MS - 1_000, atMs: 0 },
+    ...(hasCache
+      ? [{ kind: 'cache', first: 0, forMs: endOf(deploys) + 2 * DEPLOY_MS + FREEING_MS, atMs: 0 } as const]
+      : []),
+  ]
+  const calls = [...callsOf(dice, { setting, maps, events: deploys }), ...streamOf(dice, maps, deploys)]
+  return { setting, maps, steps: [...deploys, ...clocks, ...calls, ...stories].toSorted((a, b) => a.atMs - b.atMs) }
 }
 
 /** Each call writes or reads keys of its own at a set, or at a level above that of its map. Several keys have several lists. */

@@ -124,7 +124,7 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
   const runs = input.number('runs', WHOLE) ?? 1
   const shrinkMs = 1_000 * (input.number('shrink', { min: 0, max: 86_400 }) ?? SHRINK_MS / 1_000)
   const pool = await poolIn(folder, Math.min(runs, input.number('workers', WHOLE) ?? availableParallelism()))
-  const [styles, kinds, exceptions, pairs]: [Counts, Counts, Counts, Counts] = [{}, {}, {}, {}]
+  const [styles, kinds, exceptions, pairs, reached]: [Counts, Counts, Counts, Counts, Counts] = [{}, {}, {}, {}, {}]
   const findings: { readonly seed: number; readonly story: string }[] = []
   const startedAtMs = performance.now()
   let [ended, writes, served, calls, excused] = [0, 0, 0, 0, 0]
@@ -140,6 +140,7 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
     )
     count(exceptions, verdict.exceptions)
     count(pairs, verdict.pairs)
+    count(reached, verdict.reached)
     writes += verdict.writes ?? 0
     served += verdict.served ?? 0
     calls += verdict.calls ?? 0
@@ -163,12 +164,13 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
           row(excused, `of ${calls} calls were excused by an exception: ${((100 * excused) / calls).toFixed(2)} %`),
         ]
       : []),
+    ...Object.entries(reached).map(([what, all]) => row(all, `runs ${what}`)),
     ...excepted.map(([name, why]) => row(exceptions[name], `runs with the exception "${name}": ${why}`)),
     ...Object.entries(kinds).map(([kind, all]) => row(all, `runs break ${kind}`)),
     `${ended} runs from seed ${seed} in ${seconds} s: ${findings.length} with findings`,
   ]
   output.print(
-    { seed, runs: ended, seconds, styles, writes, served, calls, excused, kinds, exceptions, findings, pairs },
+    { seed, runs: ended, seconds, styles, writes, served, calls, excused, kinds, exceptions, reached, findings, pairs },
     lines.join('\n'),
   )
   if (findings.length > 0) process.exitCode = 1

@@ -138,9 +138,12 @@ export const STORIES = [
   'retries',
 ] as const
 
+/** The stories of runs with many deploys (years.ts). */
+export const LONG_STORIES = ['tallies', 'cache'] as const
+
 /** Calls that depend on each other, on a map of their own. stories.ts says what each kind does. */
 export interface Story {
-  readonly kind: (typeof STORIES)[number]
+  readonly kind: (typeof STORIES | typeof LONG_STORIES)[number]
   /** Chooses the process of the first call. */
   readonly first: number
   readonly forMs: number

@@ -19,6 +19,7 @@ export interface Verdict {
   readonly timeline: readonly string[]
   readonly pairs?: readonly string[]
   readonly exceptions?: readonly Exception[]
+  readonly reached?: readonly string[]
   /** The number of acknowledged writes, so that a run that judged nothing is noticed. */
   readonly writes?: number
   /** The number of calls that had to succeed, or had to fail. */
@@ -45,6 +46,7 @@ function judgeOverlapping(plan: Overlapping, runWorld: RunWorld): Promise<Verdic
         ],
         pairs: pairsIn(run.spans),
         exceptions: [...site.exceptions],
+        reached: [...site.reached],
         served: run.calls.served.judged,
         calls: run.calls.operations.length + run.calls.ofStories,
         excused: site.excusedCalls,

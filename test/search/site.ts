@@ -53,6 +53,8 @@ export class Site {
   readonly tenures: Tenure[] = []
   readonly findings: Finding[] = []
   readonly exceptions = new Set<Exception>()
+  /** The mechanisms that have come into play, which the search counts. */
+  readonly reached = new Set<'had an heir' | 'freed a value'>()
   readonly linkFaults = new Set<LinkFault>()
   /** Each is applied to every pod that is created. */
   readonly flaws = new Set<(pod: Pod) => void>()

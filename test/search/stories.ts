@@ -11,6 +11,7 @@ import type { Story } from './plan.ts'
 import { tellSession } from './sessions.ts'
 import type { Caller } from './site.ts'
 import { Teller, type Stage, type Told } from './teller.ts'
+import { tellCache, tellTallies } from './years.ts'
 
 export function tell(story: Story, stage: Stage): Promise<unknown> {
   const teller = new Teller(story, stage)
@@ -38,6 +39,10 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
       return tellAlterAndDrop(teller)
     case 'retries':
       return tellRetries(teller)
+    case 'tallies':
+      return tellTallies(teller)
+    case 'cache':
+      return tellCache(teller)
   }
 }
 

@@ -75,12 +75,12 @@ export class VirtualClock {
   }
 
   clearAlarm(alarm: Alarm): void {
-    if (alarm.task !== undefined) alarm.task.isCancelled = true
+    alarm.task?.cancel()
     this.#alarms.delete(alarm)
   }
 
   #schedule(alarm: Alarm): void {
-    if (alarm.task !== undefined) alarm.task.isCancelled = true
+    alarm.task?.cancel()
     if (this.#rate === 0) return
     // Rounded first: an error of floating point must not make the alarm a microsecond late.
     alarm.task = this.#scheduler.alarmAt(this.#clock.whenUs(alarm.atMonoMs - 1e-6), () => {

@@ -9,10 +9,9 @@ import { SimEvent, Simulator } from '../sim/world/simulator.ts'
 const REAL_WORK = /^(FSReq|CloseReq|Immediate)/
 
 export class Task extends SimEvent {
-  isCancelled = false
   /** Alarms can be cancelled. All other tasks are work under way: a segment, a flush, an immediate. */
   readonly isAlarm: boolean
-  readonly #work: () => void
+  #work: (() => void) | undefined
 
   constructor(work: () => void, isAlarm: boolean) {
     super()
@@ -20,8 +19,17 @@ export class Task extends SimEvent {
     this.isAlarm = isAlarm
   }
 
+  get isCancelled(): boolean {
+    return this.#work === undefined
+  }
+
+  /** The task stays in the queue until its time, and must not keep a closed store alive meanwhile. */
+  cancel(): void {
+    this.#work = undefined
+  }
+
   override fire(): void {
-    this.#work()
+    this.#work?.()
   }
 }
 

@@ -49,10 +49,9 @@ export class VirtualSocket extends Duplex {
     this.#owner = parts.owner
     this.#network = parts.network
     this.localPort = parts.localPort
-    const { cleanups } = parts.owner.hardware.scheduler
-    parts.owner.releases.add(this.#close)
-    cleanups.add(this.#freeParser)
-    this.once('close', () => cleanups.delete(this.#freeParser))
+    parts.owner.releases.add(this.#abandon)
+    parts.owner.hardware.scheduler.cleanups.add(this.#freeParser)
+    this.once('close', () => this.#forgetListeners())
   }
 
   /** Sends to `peer` from now on. */
@@ -93,7 +92,6 @@ export class VirtualSocket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.#owner.releases.delete(this.#close)
     this.#close()
     done(error)
   }
@@ -214,7 +212,21 @@ export class VirtualSocket extends Duplex {
     parser?.close?.()
   }
 
-  readonly #close = (): void => {
+  /** The peer refers to this socket for as long as it likes, and must not keep a whole process alive through it. */
+  #forgetListeners(): void {
+    this.removeAllListeners().on('error', () => {})
+    Reflect.deleteProperty(this, 'server')
+    this.#owner.releases.delete(this.#abandon)
+    this.#owner.hardware.scheduler.cleanups.delete(this.#freeParser)
+  }
+
+  /** The process is killed. A parser may be running at this moment, so it is freed only with the world. */
+  readonly #abandon = (): void => {
+    this.#close()
+    if (!(this as { parser?: unknown }).parser) this.#forgetListeners()
+  }
+
+  #close(): void {
     this.#idle?.close()
     if (this.#link !== undefined) this.#network.open.delete(this.#link.pipe)
     if (this.#isClosed) return

@@ -1,0 +1,65 @@
+/** Stories about what keeps a store small: actors that pass to successors, and expired values that are freed. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ReplicatedMap, Store } from '../../src/index.ts'
+import type { Teller } from './teller.ts'
+
+const COUNTERS = 6
+const ADD_MS = 150
+/** Additions are dense near events, where actors change hands. */
+const NEAR = { aheadMs: 1_000, behindMs: 12_000 }
+const CALM_ADD_MS = 2_000
+
+/** All processes add to a few counters. An heir that lacks a sum of its actor, or reuses one of its dots, loses additions. */
+export async function tellTallies(teller: Teller): Promise<void> {
+  const counts = Array.from({ length: COUNTERS }, () => ({ least: 0, most: 0 }))
+  const tallies = (store: Store) => store.map('tallies', { type: 'counter' })
+  const add = async (at: number): Promise<void> => {
+    const count = counts[at] as (typeof counts)[number]
+    count.most++
+    const told = await teller.call('', (store) => tallies(store).add(`tally-${at}`, 1))
+    if (told.isOk) count.least++
+    else if (told.error?.outcome === 'none') count.most--
+  }
+  const adding: Promise<void>[] = []
+  while (teller.leftMs > 0) {
+    adding.push(add(Math.floor(Math.random() * COUNTERS)))
+    await sleep(teller.isNearEvent(NEAR) ? ADD_MS : CALM_ADD_MS)
+  }
+  await Promise.all(adding)
+  for (const [at, { least, most }] of counts.entries()) {
+    const told = await teller.call(`tallies.get(tally-${at})`, (store) => tallies(store).get(`tally-${at}`))
+    if (told.isOk && (told.value < least || told.value > most))
+      teller.report('seen/count', `tally-${at} has ${told.value}, after ${least} to ${most} additions`)
+  }
+}
+
+const SHORT_MS = 2_000
+/** Longer than any run, and shorter than the error of a wrong clock. */
+const LONG_MS = 1_800_000
+
+/** Values of two seconds are freed meanwhile. Those of half an hour stay, and so does one that has replaced an expiring value. */
+export async function tellCache(teller: Teller): Promise<void> {
+  const { site } = teller.stage
+  const maps = Object.entries({ pages: {}, 'lww-pages': { conflicts: 'lww' }, 'cp-pages': { mode: 'cp' } } as const)
+  const expected = { short: undefined, long: 'long', renewed: 'renewed' }
+  await Promise.all(
+    maps.map(async ([name, options]) => {
+      const pages = (store: Store): ReplicatedMap<string> => store.map<string>(name, options)
+      const filled = await teller.call(`${name}: fill`, async (store) => {
+        await pages(store).set('short', 'short', { ttlMs: SHORT_MS })
+        await pages(store).set('long', 'long', { ttlMs: LONG_MS })
+        await pages(store).set('renewed', 'short', { ttlMs: SHORT_MS })
+        await pages(store).set('renewed', 'renewed')
+      })
+      if (!filled.isOk) return
+      await sleep(teller.leftMs)
+      for (const [key, value] of Object.entries(expected)) {
+        const told = await teller.call(`${name}.get(${key})`, (store) => pages(store).get(key))
+        if (told.isOk && told.value !== value) teller.report('seen/expiry', `${key} of ${name} is ${told.value}`)
+      }
+      const copies = await teller.call('', (store) => store.inspectKey(name, 'short'))
+      const versions = copies.isOk ? (copies.value ?? []).flatMap((copy) => copy.versions) : []
+      if (versions.some(({ state }) => state === 'deleted')) site.reached.add('freed a value')
+    }),
+  )
+}
