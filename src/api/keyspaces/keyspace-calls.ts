@@ -24,7 +24,7 @@ import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
 import type { WriteOrder } from '../calls/write-order.ts'
 import type { Looking } from './keyspace-finder.ts'
-import { withReads } from './page-reads.ts'
+import { withRepairs } from './page-reads.ts'
 import type { Session } from './session.ts'
 import { SessionReads } from './session-reads.ts'
 import type { Feeds } from './watch-feed.ts'
@@ -99,11 +99,6 @@ export async function newOperation(config: KeyspaceConfig, key: string): Promise
 type Scanning = Pick<KeyspaceConfig, 'gate' | 'name' | 'session'> & Partial<Pick<KeyspaceConfig, 'limits'>>
 type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive' | 'omitsValues' | 'skipsWithinMs'>
 
-/** A page repairs its keys with up to this share of the calls that may be in flight. */
-const REPAIRS_SHARE = 1 / 8
-/** A page without values says nothing of their size. */
-const BLIND_REPAIRS_MAX = 64
-
 /** @internal */
 export function pageOf(config: Openable & Scanning, where: Scanned, options: ScanOptions): Promise<ScanResult> {
   const { signal } = options
@@ -111,14 +106,16 @@ export function pageOf(config: Openable & Scanning, where: Scanned, options: Sca
   const read = (keyspace: Keyspace, timeoutMs: number | undefined): Promise<ScanResult> => {
     const call = { kind: 'scan', tag: new PassThrough<ScanResult>(), timeoutMs, keyspace, level, ...where } as const
     const { gate, session, limits } = config
-    const repair = (key: string): Promise<GetResult> =>
+    const get = (key: string): Promise<GetResult> =>
       start(gate, { kind: 'get', tag: new PassThrough<GetResult>(), keyspace, key, level, timeoutMs }, signal)
-    const atOnce = Math.min(
-      Math.ceil(REPAIRS_SHARE * (limits?.inFlightMax ?? 1)),
-      where.omitsValues ? BLIND_REPAIRS_MAX : Infinity,
-    )
     const page = start<ScanResult>(gate, call, signal).then((found) => {
-      return found.unsettled === undefined ? found : withReads(found, { keys: found.unsettled, atOnce, read: repair })
+      if (found.unsettled === undefined) return found
+      return withRepairs(found, {
+        gate,
+        get,
+        inFlightMax: limits?.inFlightMax ?? 1,
+        omitsValues: where.omitsValues === true,
+      })
     })
     if (session === undefined || keyspace.definition.mode === 'cp') return page
     return page.then((found) =>

@@ -56,6 +56,6 @@ export class SessionReads {
       compareKeys(key, range.after) > 0 &&
       (page.next === undefined || compareKeys(key, page.next) <= 0)
     const keys = [...session.keysIn(keyspace.name)].filter(isInPage)
-    return withReads(page, { keys, atOnce: READS_MAX, read: (key, record) => this.renew(key, record) })
+    return withReads(page, { keys, atOnce: () => READS_MAX, read: (key, record) => this.renew(key, record) })
   }
 }

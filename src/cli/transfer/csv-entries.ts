@@ -1,5 +1,6 @@
 /** Reads entries from a CSV file. The header is the first row that names the key, so other rows can precede it. */
 import { Parser, type CsvError } from 'csv-parse'
+import { parse } from 'csv-parse/sync'
 import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
@@ -19,12 +20,15 @@ const COLUMNS_MAX = 16_384
 
 const NULL_CELL = '\\N'
 const NULLS = 'cells with \\N, the NULL of PostgreSQL and MySQL, count as empty'
+const LIKE_TITLES = 'rows that resemble the titles are imported as entries. If files were joined, import each by itself'
 const ESCAPE = /\\[\\nrt]/
 const ESCAPES = "backslashes are kept as they are. If they are escapes of PostgreSQL's COPY, export with FORMAT csv"
 
 interface Row {
   readonly line: number
   readonly cells: readonly string[]
+  /** The columns whose `\N` has no quotes, and so stands for NULL. Omitted if the row has none. */
+  readonly nulls?: readonly number[] | undefined
 }
 
 /** @param head the beginning of the text. */
@@ -40,7 +44,9 @@ export async function* csvEntries(
   let last: Row | undefined
   yield* entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
     if (row.cells.every((cell) => cell.trim() === '')) return undefined
-    if (table?.isHeader(row) === false) return table.entryOf((last = row))
+    const kind = table?.kindOf(row)
+    if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
+    if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
     if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
     if (table !== undefined || titles.areIn(row.cells))
       table = new Table(row, titles, { ...options, style, delimiter: form.delimiter })
@@ -135,14 +141,19 @@ async function* rowsOf(
     ltrim: isSpaced,
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
+    raw: true,
   })
   let rows: Row[] = []
   let line = 1
   /** Characters since the end of the last row. */
   let chars = 0
-  parser.on('data', (cells: readonly string[]) => {
+  parser.on('data', ({ record: cells, raw }: { readonly record: readonly string[]; readonly raw: string }) => {
     chars = 0
-    rows.push({ line, cells })
+    rows.push({
+      line,
+      cells,
+      nulls: cells.includes(NULL_CELL) ? nullsIn(cells, raw, { delimiter, isSpaced }) : undefined,
+    })
     line += 1 + cells.reduce((lines, cell) => lines + newlinesIn(cell), 0)
   })
   const ended = new Promise<void>((resolve, reject) => parser.once('end', resolve).once('error', reject))
@@ -168,6 +179,14 @@ async function* rowsOf(
     throw error instanceof QuorateError ? error : faultAt(line, problemOf(error as CsvError))
   }
   yield rows
+}
+
+/** The parser tells only a `cast` function whether a cell had quotes, which is too slow for every row. */
+function nullsIn(cells: readonly string[], raw: string, { delimiter, isSpaced }: CsvForm): readonly number[] {
+  const quoted = new Set<number>()
+  if (raw.includes(`"${NULL_CELL}"`))
+    parse(raw, { delimiter, ltrim: isSpaced, to: 1, cast: (_, { quoting, index }) => quoting && quoted.add(index) })
+  return cells.flatMap((cell, at) => (cell === NULL_CELL && !quoted.has(at) ? [at] : []))
 }
 
 /** The number of cells in the unfinished row. The parser's `max_record_size` does not count delimiters. */
@@ -221,13 +240,19 @@ class Table {
     this.#options = options
   }
 
-  /** Files that were joined have a header each. Its titles can be in another order, and those of two exports can differ. */
-  isHeader({ cells }: Row): boolean {
-    if (!cells.some((cell) => lower(cell) === this.#keyTitle)) return false
-    const names = cells.map((cell) => lower(columnOf(cell).name))
-    if (this.#isOwn && names[0] === KEY_COLUMN && cells.at(-1) === `${REST_COLUMN}:json`) return true
-    const given = new Set(names)
-    return cells.length === this.#columns.length && this.#columns.every(({ name }) => given.has(lower(name)))
+  /**
+   * Files that were joined have a header each, and those of two exports can differ. A list of words can have its own titles as an
+   * entry, so a narrow row has to be the very same, and one of a single cell never counts.
+   */
+  kindOf({ cells }: Row): 'titles' | 'entry like the titles' | 'entry' {
+    if (!cells.some((cell) => lower(cell) === this.#keyTitle)) return 'entry'
+    const names = cells.map((cell) => columnOf(cell).name.trim())
+    if (this.#isOwn && names[0] === KEY_COLUMN && cells.at(-1) === `${REST_COLUMN}:json`) return 'titles'
+    const columns = this.#columns
+    const given = new Set(names.map(lower))
+    if (cells.length !== columns.length || !columns.every(({ name }) => given.has(lower(name)))) return 'entry'
+    const isSame = columns.every(({ name }, at) => name.trim() === names[at])
+    return cells.length > 2 || (cells.length === 2 && isSame) ? 'titles' : 'entry like the titles'
   }
 
   entryOf(row: Row): Incoming {
@@ -262,12 +287,14 @@ class Table {
   }
 
   /** The text formats of PostgreSQL and MySQL write NULL as `\N`, and escape line breaks, tabs and backslashes. */
-  #withoutNulls({ line, cells }: Row): readonly string[] {
+  #withoutNulls({ line, cells, nulls = [] }: Row): readonly string[] {
     if (!cells.some((cell) => cell.includes('\\'))) return cells
     const { omissions, delimiter } = this.#options
-    if (cells.includes(NULL_CELL)) omissions.note(NULLS, line)
+    if (nulls.length > 0) omissions.note(NULLS, line)
     if (delimiter === '\t' && cells.some((cell) => ESCAPE.test(cell))) omissions.note(ESCAPES, line)
-    return cells.map((cell) => (cell === NULL_CELL ? '' : cell))
+    const kept = [...cells]
+    for (const at of nulls) kept[at] = ''
+    return kept
   }
 
   #keyParts(cells: readonly string[]): ReadonlyMap<string, string> {

@@ -57,12 +57,16 @@ ${CLIENT_NOTES}`,
   },
 }
 
+/** An export waits for no repair, so that it also gets the data off disks that are full. */
+const NO_WAIT = { repair: 'background' } as const
+
 async function entriesOf(client: Client, name: string, range: ScanOptions): Promise<AsyncIterable<Outgoing>> {
   const typed = await typedIn(client, name)
-  if (typed !== undefined) return typedOutgoing(typed, range)
+  if (typed !== undefined)
+    return typedOutgoing(client.map(name, { type: typed.type, ...NO_WAIT } as never) as typeof typed, range)
   const keyspace = await existing(client, name)
   if (range.level !== undefined && keyspace.mode === 'cp') throw invalid('--level is not for registers')
-  return outgoingOf(keyspace, range)
+  return outgoingOf(keyspace.mode === 'ap' ? client.keyspace(name, { mode: 'ap', ...NO_WAIT }) : keyspace, range)
 }
 
 /** Warns of options that the file lacks: it has only entries, and an import creates a default map by default. */

@@ -155,10 +155,8 @@ function ownEntry(part: Line): Incoming {
   if (wrapper !== undefined) throw faultAt(line, `this looks like ${wrapper}`)
   if (typeof key !== 'string') {
     const names = Object.keys(fields).join(', ') || 'no fields'
-    throw faultAt(
-      line,
-      `"key" is missing. If another field is the key, name it with --key; found: ${names}. ${AS_OBJECT}`,
-    )
+    const advice = '_id' in fields ? 'For a file of mongoexport, give --key _id' : AS_OBJECT
+    throw faultAt(line, `"key" is missing. If another field is the key, name it with --key; found: ${names}. ${advice}`)
   }
   checkFields(fields, ENTRY_FIELDS, line, `${AS_VALUES}. ${AS_OBJECT}`)
   if (siblings === undefined) return { line, key, versions: [versionOf(fields, line)], chars: part.text.length }

@@ -4,7 +4,7 @@ import { checkJsonSize } from './json-size.ts'
 import { FROM_REDIS, isRedisValue } from './other-stores.ts'
 
 /** An object with one of these is an entry or a record, and not a table of keys. */
-const RECORD_FIELDS = ['key', 'Key', 'id', 'Id', '_id', 'Item']
+const RECORD_FIELDS = ['key', 'Key', 'id', 'Id', '_id', 'Item', 'Items']
 const BEGINS_AS_RECORD = new RegExp(String.raw`^\s*\{\s*"(?:${RECORD_FIELDS.join('|')})"\s*:`)
 
 export interface ReadAhead {

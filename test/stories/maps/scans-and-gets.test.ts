@@ -67,3 +67,21 @@ test('clear: removes values that a concurrent delete hides, and counts only the 
     expect(await carts('b').clear({ level: 'all' })).toBe(1)
     expect((await resolving.getMany(KEYS, { level: 'all' })).size).toBe(0)
   }))
+
+test('a replica with a full disk stays behind: many scans at once succeed, and displace no other call', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await rack.node('a').map('carts').set('first', 1, { level: 'all' })
+    rack.machine('c').disk.isFull = true
+    await sleep(5_000)
+    const entries = Array.from({ length: 2_000 }, (_, at) => [`k${at}`, at] as const)
+    await rack.node('a').map('carts').setMany(entries)
+    const carts = rack.node('c').map('carts')
+    const scans = await Promise.all(Array.from({ length: 24 }, () => listOf(carts.entries())))
+    expect(new Set(scans.map(({ length }) => length))).toEqual(new Set([2_001]))
+
+    rack.cutOff('b')
+    await sleep(5_000)
+    await expect(listOf(carts.keys())).rejects.toThrow(/repair: 'background'/)
+    expect(await listOf(rack.node('c').map('carts', { repair: 'background' }).keys())).toHaveLength(2_001)
+  }))
