@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Command, Input } from '../../src/cli/terminal/command.ts'
 import { columns, type Output } from '../../src/cli/terminal/output.ts'
@@ -36,12 +36,18 @@ type Month = Readonly<Record<(typeof FIGURES)[number], number>>
 
 /**
  * How much each figure may grow in a month, from the second one on. A crash adds up to two actors to the keys that are written
- * afterwards (docs/reference/limits.md). The heap also holds compiled code, and the client's bounded cache of contexts.
+ * afterwards (docs/reference/limits.md). The heap also holds the client's bounded cache of contexts, which fills during the year.
  */
 const GROWTH_MAX: Month = { 'disk bytes': 2_500, 'set bytes': 64, 'add bytes': 224, 'layout bytes': 10, 'heap kB': 600 }
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
+
+/** Without machine code, which V8 goes on compiling for months of virtual time, as rare functions become hot. */
+function heapBytes(): number {
+  const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !/code|trusted/.test(space_name))
+  return spaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0)
+}
 
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
 
@@ -152,7 +158,7 @@ class Year {
       'layout bytes': this.#on(0, (node) => JSON.stringify(node.membership.layout).length),
     }
     collectGarbage()
-    return { ...figures, 'heap kB': Math.round(process.memoryUsage().heapUsed / 1_000) }
+    return { ...figures, 'heap kB': Math.round(heapBytes() / 1_000) }
   }
 
   /** The keys and records on the disk of one replica, its own ones included. */

@@ -57,7 +57,7 @@ test.for([
 
 test.for([
   ['lines of objects', `{"name":"${'x'.repeat(300_000)}"}\n{"name":"b"}\n`, /name it with --key/],
-  ['one record', '{"name":"a","_id":1}', /--key.*--format object/],
+  ['one record', '{"name":"a","_id":1}', /--key _id/],
   ['a cut-off object', '{"a":1,"b":', /cut off/],
   ['redis-dump', REDIS, /dump of Redis: .* has a script/],
   ['redis-dump-load', '{"s":{"type":"string","value":"x","ttl":5}}', /dump of Redis/],
