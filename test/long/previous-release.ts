@@ -37,6 +37,8 @@ execFileSync('tar', ['-xf', archive, '-C', tree])
 rmSync(path.join(tree, 'src'), { recursive: true })
 for (const name of ['src', 'package.json', ...CORRECTED])
   cpSync(path.join(ROOT, name), path.join(tree, name), { recursive: true })
+// The tests of the previous release compile the source with the build scripts, which it kept below `src`.
+cpSync(path.join(ROOT, 'scripts/build'), path.join(tree, 'src/build'), { recursive: true })
 symlinkSync(path.join(ROOT, 'node_modules'), path.join(tree, 'node_modules'), 'junction')
 
 const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test/vitest.config.ts']

@@ -8,7 +8,7 @@ import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { transformSync } from 'esbuild'
-import { checkGroups, generatedPages, writtenPart } from '../../docs/generator/pages.ts'
+import { checkGroups, generatedPages, writtenPart } from '../../scripts/docs/pages.ts'
 import { ASSUMED, podsWith, PREAMBLE, SURROUNDINGS } from './docs-excerpts.ts'
 import { compiledFile, moduleFile, MODULES } from '../support/built-cli.ts'
 import { freePorts } from '../support/ports.ts'
@@ -23,7 +23,7 @@ const PAGES = [
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
 ]
-const SOURCES = ['src', 'test', 'bench'].flatMap((folder) =>
+const SOURCES = ['src', 'test', 'bench', 'scripts'].flatMap((folder) =>
   readdirSync(path.join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((file) =>
     path.posix.join(folder, file.replaceAll(path.sep, '/')),
   ),
@@ -183,7 +183,7 @@ test.for([...PAGES, ...READMES])('%s points at what is there', (page) => {
 })
 
 test.for([...PAGES, ...READMES])('%s names files and folders of the code that are there', (page) => {
-  const paths = [...textOf(page).matchAll(/`((?:src|core|runtime|api|tools|test|bench|examples)\/[\w./-]+)`/g)]
+  const paths = [...textOf(page).matchAll(/`((?:src|core|runtime|api|tools|test|bench|scripts|examples)\/[\w./-]+)`/g)]
   const isThere = (place: string): boolean =>
     existsSync(path.join(ROOT, place)) || existsSync(path.join(ROOT, 'src', place))
   expect(paths.map(([, place = '']) => place).filter((place) => !isThere(place))).toEqual([])

@@ -23,15 +23,15 @@ test('a missing or stale build is made first, a failed one runs nothing, and a f
   const clone = mkdtempSync(path.join(tmpdir(), 'quorate-launch-'))
   const write = (file: string, text: string): void => writeFileSync(path.join(clone, file), text)
   const launch = (): unknown[] => {
-    const args = ['src/build/launch.js', 'dist/main.js', '--json']
+    const args = ['scripts/build/launch.js', 'dist/main.js', '--json']
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: clone, encoding: 'utf8' })
     return [status, stdout, stderr.split('\n')[0]]
   }
   const changed = 'building quorate, since the source has changed …'
   mkdirSync(path.join(clone, 'src', 'core'), { recursive: true })
-  cpSync(path.join(ROOT, 'src/build/launch.js'), path.join(clone, 'src/build/launch.js'))
+  cpSync(path.join(ROOT, 'scripts/build/launch.js'), path.join(clone, 'scripts/build/launch.js'))
   write('package.json', '{ "type": "module" }')
-  write('src/build/main.ts', BUILD)
+  write('scripts/build/main.ts', BUILD)
   write('src/core/a.ts', 'first')
   write('src/core/b.ts', 'other')
   expect(launch()).toEqual([1, '', 'quorate: the dependencies are not installed. Run npm ci first.'])

@@ -45,7 +45,7 @@ describe('files that comments name', () => {
       readdirSync(root + folder, { recursive: true, encoding: 'utf8' }).map(
         (path) => `${folder}/${path.replaceAll('\\', '/')}`,
       )
-    const existing = [...readdirSync(root), ...['src', 'test', 'bench', 'docs', 'examples'].flatMap(below)]
+    const existing = [...readdirSync(root), ...['src', 'test', 'bench', 'scripts', 'examples'].flatMap(below)]
     const files = existing
       .filter((path) => path.endsWith('.ts'))
       .map((path) => ({ path, text: readFileSync(root + path, 'utf8') }))

@@ -2,5 +2,5 @@
 
 /** Whether a script of quorate's own clone has started it, such as `npm start`. */
 export function isInClone(): boolean {
-  return process.env['npm_lifecycle_script']?.includes('src/build/launch.js') === true
+  return process.env['npm_lifecycle_script']?.includes('scripts/build/launch.js') === true
 }

@@ -5,7 +5,7 @@
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'vitest/config'
-import { writeModules } from '../../../src/build/package.ts'
+import { writeModules } from '../../../scripts/build/package.ts'
 import { buildInto, BUNDLED, MODULES, packageIn } from '../built-cli.ts'
 
 const SOURCE = fileURLToPath(new URL('../../../src', import.meta.url))

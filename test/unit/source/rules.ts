@@ -20,7 +20,7 @@ type Report = (line: number, problem: string) => void
  * The subfolders of each folder, lowest first. Each may import only those before it; `.` stands for the loose files.
  */
 const LAYERS: Readonly<Record<string, string>> = {
-  '': 'core runtime api adapters http . tools cli build',
+  '': 'core runtime api adapters http . tools cli',
   core:
     'base model protocol peers requests elections hints tombstones registry watch recovery anti-entropy registers ' +
     'reconfiguration reports fleet ap advice offers leader fast-path coordinator replica',

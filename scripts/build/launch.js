@@ -30,7 +30,7 @@ function hasChanged(file, sinceMs) {
 function whyToBuild() {
   if (!existsSync(STAMP)) return 'there is no build yet'
   const builtAtMs = Number(readFileSync(STAMP, 'utf8'))
-  const isStale = ['package.json', 'src'].some((name) => hasChanged(path.join(ROOT, name), builtAtMs))
+  const isStale = ['package.json', 'src', 'scripts/build'].some((name) => hasChanged(path.join(ROOT, name), builtAtMs))
   return isStale ? 'the source has changed' : undefined
 }
 
@@ -42,7 +42,7 @@ function build(why) {
   }
   process.stderr.write(`building quorate, since ${why} …\n`)
   // The standard output belongs to the program, which may be asked for JSON.
-  const { status } = spawnSync(process.execPath, ['--import', 'tsx', 'src/build/main.ts'], {
+  const { status } = spawnSync(process.execPath, ['--import', 'tsx', 'scripts/build/main.ts'], {
     cwd: ROOT,
     stdio: ['ignore', 2, 2],
   })

@@ -13,7 +13,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { openBrowser } from '../../test/real/explorer/browser.ts'
 
-const OUTPUT = fileURLToPath(new URL('../story.webp', import.meta.url))
+const OUTPUT = fileURLToPath(new URL('../../docs/story.webp', import.meta.url))
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 const PORT = 7300
 const SIZE = { width: 1000, height: 804 }
