@@ -100,7 +100,7 @@ export class Engine {
     this.refusals = new ReplicaRefusals({ localIndex: this.#localIndex, heartbeatMs: config.heartbeatMs })
     this.links = new LinkTable({
       epoch: config.membership.epoch,
-      fateOf: (id) => config.coordinator.fateOf(id),
+      callStateOf: (id) => config.coordinator.callStateOf(id),
       onError: (error) => this.#unexpectedErrors.warn(error),
     })
     this.members = new MemberLinks(config, {

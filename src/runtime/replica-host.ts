@@ -36,7 +36,7 @@ import { ReadQueue, type QueuedInput } from './storage/read-queue.ts'
 import type { Storage } from './storage/storage.ts'
 import { violated } from './system/uncaught-errors.ts'
 import type { LocalRead } from '../core/fast-path/batch.ts'
-import type { KeyTraffic } from '../core/reports/key-traffic.ts'
+import type { KeyRequestCounts } from '../core/reports/key-traffic.ts'
 import { setImmediate } from './system/timers.ts'
 
 export interface ReplicaHostConfig {
@@ -87,7 +87,7 @@ export class ReplicaHost {
   /** The records that have been reported. */
   readonly #damagedNames = new Set<string>()
   /** @internal Set while an operator watches which keys are busy. */
-  traffic: KeyTraffic | undefined = undefined
+  traffic: KeyRequestCounts | undefined = undefined
   #scans = 0
   #failed = false
   /** The sender of the fast-path requests in progress. */
@@ -116,7 +116,7 @@ export class ReplicaHost {
   }
 
   /** @internal Counts the requests for each key from now on, or no longer. */
-  watchKeys(traffic: KeyTraffic | undefined): void {
+  watchKeys(traffic: KeyRequestCounts | undefined): void {
     const { fastPath } = this.#config
     this.traffic = traffic
     if (fastPath !== undefined) fastPath.traffic = traffic

@@ -23,6 +23,8 @@ const CORRECTED: readonly string[] = [
   'test/stories/fleet/only-copies.test.ts',
   // It replaces a method of the core, and depends on how often that is called.
   'test/stories/calls/violations.test.ts',
+  // It imports an internal class that has another name now.
+  'test/stories/advice/trials.ts',
 ]
 
 const tree = realpathSync(mkdtempSync(path.join(tmpdir(), 'quorate-previous-')))

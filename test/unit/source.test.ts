@@ -45,7 +45,7 @@ describe('files that comments name', () => {
       readdirSync(root + folder, { recursive: true, encoding: 'utf8' }).map(
         (path) => `${folder}/${path.replaceAll('\\', '/')}`,
       )
-    const existing = [...readdirSync(root), ...['src', 'test', 'bench', 'scripts', 'examples'].flatMap(below)]
+    const existing = [...readdirSync(root), ...['src', 'test', 'bench', 'scripts', 'docs', 'examples'].flatMap(below)]
     const files = existing
       .filter((path) => path.endsWith('.ts'))
       .map((path) => ({ path, text: readFileSync(root + path, 'utf8') }))
@@ -203,6 +203,15 @@ describe('shape', () => {
     expect(bare('#!/usr/bin/env node\nrun()\n')).toBe(1)
     expect(bare('#!/usr/bin/env node\n/** The command line. */\nrun()\n')).toBe(0)
   })
+})
+
+test('names: a type of the core with the name of an exported one is found, and two local ones are not', () => {
+  const found = (first: string): string[] =>
+    findings([
+      { path: 'core/base/a.ts', text: `${HEAD}${first} Turn {}\n` },
+      { path: 'core/ap/b.ts', text: `${HEAD}interface Turn {}\n` },
+    ]).map(({ problem }) => problem)
+  expect([found('export class'), found('interface')]).toEqual([['Turn is a type of core/base/a.ts'], []])
 })
 
 describe('scanner', () => {

@@ -2,7 +2,7 @@
  * Keeps the writes of one key in the order of their calls while handles open.
  *
  * Each set of options opens by itself, so a write through an open handle would overtake one through a new handle. A write whose
- * handle opens therefore takes a turn, and so does each later write of its keys. A turn ends as soon as its write has begun, and
+ * handle opens therefore joins a queue, and so does each later write of its keys. A write leaves the queue as soon as it has begun, and
  * `WriteOrder` takes over from there. When a write has waited for half of its time, all those of its keyspace start whose
  * handles are open.
  */
@@ -22,12 +22,12 @@ export interface WrittenKeys {
 }
 
 /** The place of one write. It keeps that place until those ahead have left, even if the write has failed. */
-interface Turn extends WrittenKeys {
+interface QueuedWrite extends WrittenKeys {
   /** Whether the function of an update of one of its keys was running at the call. */
   readonly isInFunction: boolean
-  /** The number of turns directly ahead, and the turns directly behind. */
+  /** The number of writes directly ahead, and the writes directly behind. */
   ahead: number
-  readonly behind: Turn[]
+  readonly behind: QueuedWrite[]
   /** Set while its handle is open and it waits for those ahead. */
   start: (() => void) | undefined
   /** Whether its write has begun or failed. */
@@ -38,9 +38,9 @@ export class OpeningOrder implements DeferredWrites {
   readonly #gate: CallGate
   readonly #orderOf: (keyspace: string) => WriteOrder
   /** In the order of the calls. */
-  readonly #turns = new Set<Turn>()
-  /** By keyspace and key: the latest turn. */
-  readonly #last = new Map<string, Map<string, Turn>>()
+  readonly #queue = new Set<QueuedWrite>()
+  /** By keyspace and key: the latest write in the queue. */
+  readonly #last = new Map<string, Map<string, QueuedWrite>>()
   #held = 0
   #isStarting = false
 
@@ -59,10 +59,10 @@ export class OpeningOrder implements DeferredWrites {
     return last !== undefined && this.#gate.isCallable && keys.some((key) => last.has(key))
   }
 
-  /** Takes a turn for a write that waits for this opening by itself. */
+  /** Queues a write that waits for this opening by itself. */
   track(written: WrittenKeys, opening: Promise<unknown>, timeouts: DefaultTimeouts, outcome: Promise<unknown>): void {
-    const turn = this.#take(written)
-    const end = (): void => this.#end(turn)
+    const queued = this.#take(written)
+    const end = (): void => this.#end(queued)
     // The write waits in the same way, so it goes on just before this.
     afterOpening(opening, {}, timeouts, async () => end()).catch(end)
     outcome.catch(end)
@@ -76,14 +76,14 @@ export class OpeningOrder implements DeferredWrites {
     run: (opened: Opened, leftMs: number) => Promise<Out>,
   ): Promise<Out> {
     const { signal, timeouts, timeoutMs = timeouts.handleMs } = limits
-    const turn = this.#take(written)
+    const queued = this.#take(written)
     const write = (opened: Opened, leftMs: number): Promise<Out> =>
-      turn.ahead === 0 || signal?.aborted === true
-        ? this.#begin(turn, () => run(opened, leftMs))
-        : this.#hold(turn, signal, leftMs, (ms) => run(opened, ms))
+      queued.ahead === 0 || signal?.aborted === true
+        ? this.#begin(queued, () => run(opened, leftMs))
+        : this.#hold(queued, signal, leftMs, (ms) => run(opened, ms))
     if (!(opening instanceof Promise)) return write(opening, timeoutMs)
     const outcome = afterOpening(opening, limits, timeouts, write)
-    outcome.catch(() => this.#end(turn))
+    outcome.catch(() => this.#end(queued))
     return outcome
   }
 
@@ -92,37 +92,37 @@ export class OpeningOrder implements DeferredWrites {
 
   startAll(): void {
     // A large `setMany` asks for this as it begins, and the writes behind it must not come first.
-    if (!this.#isStarting) for (const turn of this.#turns) turn.start?.()
+    if (!this.#isStarting) for (const queued of this.#queue) queued.start?.()
   }
 
   #startAllOf(keyspace: string): void {
-    for (const turn of this.#turns) if (turn.keyspace === keyspace) turn.start?.()
+    for (const queued of this.#queue) if (queued.keyspace === keyspace) queued.start?.()
   }
 
-  #take({ keyspace, keys }: WrittenKeys): Turn {
+  #take({ keyspace, keys }: WrittenKeys): QueuedWrite {
     const order = this.#orderOf(keyspace)
     const isInFunction = keys.some((key) => order.isInFunction(key))
-    const turn: Turn = { keyspace, keys, isInFunction, ahead: 0, behind: [], start: undefined, isOver: false }
-    const last = this.#last.get(keyspace) ?? new Map<string, Turn>()
+    const queued: QueuedWrite = { keyspace, keys, isInFunction, ahead: 0, behind: [], start: undefined, isOver: false }
+    const last = this.#last.get(keyspace) ?? new Map<string, QueuedWrite>()
     for (const key of keys) {
       const earlier = last.get(key)
-      last.set(key, turn)
-      if (earlier === undefined || earlier === turn || earlier.behind.at(-1) === turn) continue
-      earlier.behind.push(turn)
-      turn.ahead++
+      last.set(key, queued)
+      if (earlier === undefined || earlier === queued || earlier.behind.at(-1) === queued) continue
+      earlier.behind.push(queued)
+      queued.ahead++
     }
     this.#last.set(keyspace, last)
-    this.#turns.add(turn)
-    return turn
+    this.#queue.add(queued)
+    return queued
   }
 
-  #begin<Out>(turn: Turn, write: () => Promise<Out>): Promise<Out> {
-    const outcome = this.#run(turn, write)
-    this.#end(turn)
+  #begin<Out>(queued: QueuedWrite, write: () => Promise<Out>): Promise<Out> {
+    const outcome = this.#run(queued, write)
+    this.#end(queued)
     return outcome
   }
 
-  async #run<Out>({ keyspace, isInFunction }: Turn, write: () => Promise<Out>): Promise<Out> {
+  async #run<Out>({ keyspace, isInFunction }: QueuedWrite, write: () => Promise<Out>): Promise<Out> {
     const wasStarting = this.#isStarting
     this.#isStarting = true
     try {
@@ -133,7 +133,7 @@ export class OpeningOrder implements DeferredWrites {
   }
 
   #hold<Out>(
-    turn: Turn,
+    queued: QueuedWrite,
     signal: AbortSignal | undefined,
     leftMs: number,
     write: (leftMs: number) => Promise<Out>,
@@ -144,40 +144,40 @@ export class OpeningOrder implements DeferredWrites {
       const leave = (): void => {
         clearTimeout(timer)
         removeAbortListener?.()
-        turn.start = undefined
-        turn.isOver = true
+        queued.start = undefined
+        queued.isOver = true
         if (--this.#held === 0) this.#gate.deferredWrites.delete(this)
       }
       const abort = (): void => {
         leave()
         reject(abortedWrite({ isSent: false }))
       }
-      const timer = setTimeout(() => this.#startAllOf(turn.keyspace), WAIT_SHARE * leftMs)
+      const timer = setTimeout(() => this.#startAllOf(queued.keyspace), WAIT_SHARE * leftMs)
       const removeAbortListener = signal && onAbort(signal, abort)
-      turn.start = bound(() => {
+      queued.start = bound(() => {
         leave()
-        resolve(this.#run(turn, () => write(Math.max(1, Math.ceil(endsAtMs - performance.now())))))
+        resolve(this.#run(queued, () => write(Math.max(1, Math.ceil(endsAtMs - performance.now())))))
       })
     })
   }
 
-  /** Starts the writes that have waited only for this turn, and then those behind them. */
-  #end(ended: Turn): void {
+  /** Starts the writes that have waited only for this one, and then those behind them. */
+  #end(ended: QueuedWrite): void {
     ended.isOver = true
-    if (ended.ahead > 0 || !this.#turns.has(ended)) return
+    if (ended.ahead > 0 || !this.#queue.has(ended)) return
     const leading = [ended]
-    for (const turn of leading) {
-      turn.start?.()
-      if (!turn.isOver) continue
-      this.#forget(turn)
-      for (const next of turn.behind) if (--next.ahead === 0) leading.push(next)
+    for (const queued of leading) {
+      queued.start?.()
+      if (!queued.isOver) continue
+      this.#forget(queued)
+      for (const next of queued.behind) if (--next.ahead === 0) leading.push(next)
     }
   }
 
-  #forget(turn: Turn): void {
-    const last = this.#last.get(turn.keyspace)
-    for (const key of turn.keys) if (last?.get(key) === turn) last.delete(key)
-    if (last?.size === 0) this.#last.delete(turn.keyspace)
-    this.#turns.delete(turn)
+  #forget(queued: QueuedWrite): void {
+    const last = this.#last.get(queued.keyspace)
+    for (const key of queued.keys) if (last?.get(key) === queued) last.delete(key)
+    if (last?.size === 0) this.#last.delete(queued.keyspace)
+    this.#queue.delete(queued)
   }
 }

@@ -21,7 +21,7 @@ import { PassThrough, start } from '../calls/tickets.ts'
 import { alter, configOf, type Alteration } from './alter.ts'
 import { pageOf } from './keyspace-calls.ts'
 
-export interface Claim extends Pick<Alteration, 'coordinator' | 'config' | 'present'> {
+export interface FirstOwnership extends Pick<Alteration, 'coordinator' | 'config' | 'present'> {
   readonly membership: Membership
   /** The definition that the owner would have registered. */
   readonly offer: KeyspaceDefinition
@@ -31,7 +31,7 @@ export interface Claim extends Pick<Alteration, 'coordinator' | 'config' | 'pres
 const TIMEOUT_SHARE = 1 / 2
 
 /** Does nothing where the change is not possible. The caller opens the keyspace again in any case, and so learns the result. */
-export async function claim(claimed: Claim): Promise<void> {
+export async function claim(claimed: FirstOwnership): Promise<void> {
   const { coordinator, config, present, offer } = claimed
   try {
     if (await mayClaim(claimed))
@@ -42,7 +42,7 @@ export async function claim(claimed: Claim): Promise<void> {
 }
 
 /** Whether a claim would be made now. This changes nothing. */
-export async function mayClaim({ coordinator, config, membership, present, offer }: Claim): Promise<boolean> {
+export async function mayClaim({ coordinator, config, membership, present, offer }: FirstOwnership): Promise<boolean> {
   const hasSameRecords = (['mode', 'n', 'conflicts', 'type'] as const).every((name) => offer[name] === present[name])
   if (!hasSameRecords || definitionFingerprint(present) in membership.layout.now.copies) return false
   try {
@@ -60,12 +60,12 @@ function wantedFor(offer: KeyspaceDefinition): KeyspaceDefinition & WantedOption
   return { ...offer, former: optionsFingerprint(offer) }
 }
 
-function optionsIn({ limits }: Claim['config']): { timeoutMs: number } {
+function optionsIn({ limits }: FirstOwnership['config']): { timeoutMs: number } {
   return { timeoutMs: Math.ceil(TIMEOUT_SHARE * limits.timeoutMs) }
 }
 
 async function isUnused(
-  claimed: Omit<Claim, 'membership' | 'offer'>,
+  claimed: Omit<FirstOwnership, 'membership' | 'offer'>,
   options: { timeoutMs: number },
 ): Promise<boolean> {
   const config = configOf(claimed, claimed.present)

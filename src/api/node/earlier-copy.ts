@@ -3,7 +3,7 @@ import { compareKeys } from '../../core/base/key-order.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { provenanceOf, type EarlierPage, type FormerReplica, type Provenance } from '../../core/offers/earlier-data.ts'
 import type { OfferResult } from '../../core/offers/offer-sender.ts'
-import { Tally } from '../../core/offers/tally.ts'
+import { OfferCounts } from '../../core/offers/offer-counts.ts'
 import { OFFERED_MAX } from '../../core/protocol/offer-message.ts'
 import type { Registered } from '../../core/registry/registered-keyspaces.ts'
 import type { Disk, Storage, StoragePage } from '../../runtime/storage/storage.ts'
@@ -15,7 +15,7 @@ const PAGE_BYTES = 1_048_576
 interface Page {
   readonly registered: Registered
   readonly after: string
-  tally: Tally
+  counts: OfferCounts
 }
 
 /** A directory, or the storage of a replica in memory. */
@@ -25,7 +25,7 @@ export class EarlierCopy {
   /** Set once the records were counted. */
   provenance: Provenance | undefined
   /** The sum of all pages. A record that was not offered yet counts as unplaced. */
-  tally: Tally = new Tally()
+  counts: OfferCounts = new OfferCounts()
   /** The keyspaces of which only this copy may have records, by fingerprint. */
   unique: ReadonlyMap<number, KeyspaceDefinition> = new Map()
   readonly #location: Location
@@ -47,7 +47,7 @@ export class EarlierCopy {
 
   /** The fingerprints of the keyspaces with records that some replica lacks and could still take. */
   get undelivered(): ReadonlySet<number> {
-    const pages = this.#pages.filter(({ tally }) => tally.left > tally.diverged)
+    const pages = this.#pages.filter(({ counts }) => counts.left > counts.diverged)
     return new Set(pages.map(({ registered }) => definitionFingerprint(registered.definition)))
   }
 
@@ -71,7 +71,7 @@ export class EarlierCopy {
           pages.push({
             registered,
             after,
-            tally: Object.assign(new Tally(), { unplaced: entries.length, damaged: damaged.length }),
+            counts: Object.assign(new OfferCounts(), { unplaced: entries.length, damaged: damaged.length }),
           })
           after = [entries.at(-1)?.key ?? after, ...damaged].toSorted(compareKeys).at(-1) as string
           isDone = done
@@ -90,12 +90,12 @@ export class EarlierCopy {
     return this.#reading(async (storage) => {
       const about = { provenance: this.provenance as Provenance, isDurable: storage.durable, isOrdered }
       const open: Promise<unknown>[] = []
-      for (const page of this.#pages.filter(({ tally }) => (isOrdered ? tally.left : tally.waiting) > 0)) {
+      for (const page of this.#pages.filter(({ counts }) => (isOrdered ? counts.left : counts.waiting) > 0)) {
         const { entries: records, damaged = [] } = await read(storage, page)
-        const tally = Object.assign(new Tally(), { damaged: damaged.length })
+        const counts = Object.assign(new OfferCounts(), { damaged: damaged.length })
         const offered = send({ ...about, registered: page.registered, records }).then((result) => {
-          tally.add(result)
-          return (page.tally = tally)
+          counts.add(result)
+          return (page.counts = counts)
         })
         open.push(offered)
         // Calls get the event loop between two pages. An offer that fails at once ends the pass.
@@ -117,15 +117,17 @@ export class EarlierCopy {
     try {
       await work(storage)
     } finally {
-      const unique = this.#pages.flatMap(({ registered, tally }) => (tally.missing > 0 ? [registered.definition] : []))
+      const unique = this.#pages.flatMap(({ registered, counts }) =>
+        counts.missing > 0 ? [registered.definition] : [],
+      )
       this.unique = new Map(unique.map((definition) => [definitionFingerprint(definition), definition]))
-      this.tally = Tally.sum(this.#pages.map(({ tally }) => tally))
+      this.counts = OfferCounts.sum(this.#pages.map(({ counts }) => counts))
       if (storage.durable) await storage.close()
     }
   }
 }
 
-function read(storage: Storage, { registered, after }: Omit<Page, 'tally'>): Promise<StoragePage> {
+function read(storage: Storage, { registered, after }: Omit<Page, 'counts'>): Promise<StoragePage> {
   const keyspace = definitionFingerprint(registered.definition)
   return storage.scan({ keyspace, prefix: '', after, limit: OFFERED_MAX, sizeBytesMax: PAGE_BYTES, skipsDamaged: true })
 }

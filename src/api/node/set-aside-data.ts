@@ -134,15 +134,15 @@ export class SetAsideData {
 
   get #olderCopyState(): SetAsideReport['olderCopy'] {
     const copies = this.#olderCopies
-    if (copies.some(({ provenance, tally }) => provenance === undefined || tally.missing > 0)) return 'pending'
+    if (copies.some(({ provenance, counts }) => provenance === undefined || counts.missing > 0)) return 'pending'
     return copies.length > 0 || this.#hadOlderCopy ? 'resolved' : 'none'
   }
 
   /** True while records that the cluster would take may exist only here. */
   get hasUnoffered(): boolean {
-    return this.#entries.some(({ copy: { provenance, tally }, isMerged, problem }) => {
+    return this.#entries.some(({ copy: { provenance, counts }, isMerged, problem }) => {
       if (isMerged || problem !== '') return false
-      return provenance === undefined || (provenance.former !== undefined && tally.unplaced > 0)
+      return provenance === undefined || (provenance.former !== undefined && counts.unplaced > 0)
     })
   }
 
@@ -180,7 +180,7 @@ export class SetAsideData {
     clearTimeout(this.#timer)
     this.#interrupt()
     for (const { copy, isMerged } of this.#entries) {
-      const count = copy.provenance && copy.tally.missing + copy.tally.diverged
+      const count = copy.provenance && copy.counts.missing + copy.counts.diverged
       if (isMerged || count === 0) continue
       const why = `the process closes, and the cluster may lack these records of ${nameOf(copy)}`
       this.#report(copy.directory === '' ? 'given-up' : 'kept', count, why)
@@ -217,7 +217,7 @@ export class SetAsideData {
       }
       const advice = this.#adviceFor(entry)
       if (advice !== '' && !entry.hasWarned)
-        this.#report('kept', entry.copy.provenance && entry.copy.tally.left, advice)
+        this.#report('kept', entry.copy.provenance && entry.copy.counts.left, advice)
       entry.hasWarned ||= advice !== ''
     }
     if (order !== undefined) this.#order = { ...order, result: entries.map((entry) => this.#describe(entry)) }
@@ -232,15 +232,15 @@ export class SetAsideData {
     if (earlier === undefined || provenance === undefined) return
     const isOwn = earlier.isOfCluster(provenance) || (action === 'merge' && earlier.mayBeOlderCopy(provenance))
     const isOffered = !entry.isMerged && isOwn
-    if (isOffered && (action !== undefined || (copy.tally.waiting > 0 && this.#mayOffer))) {
+    if (isOffered && (action !== undefined || (copy.counts.waiting > 0 && this.#mayOffer))) {
       const hasRoom = (): boolean => this.#host.replica?.offers.sender.hasRoom === true
       const hasSoleValues = (): boolean => [...copy.unique.values()].some(acceptsAlone)
       const mayReturn = action === 'merge' && provenance.former !== undefined && hasSoleValues()
       await copy.offer((page) => this.#offer(page), { isOrdered: action === 'merge', hasRoom })
       if (mayReturn && !hasSoleValues()) this.#returnedTo.add(provenance.replicaId)
-      this.#pause(entry, action === undefined ? copy.tally.pauseAfter(entry.pauseBeats) : WARNING_BEATS)
+      this.#pause(entry, action === undefined ? copy.counts.pauseAfter(entry.pauseBeats) : WARNING_BEATS)
     }
-    const left = entry.isMerged ? 0 : copy.tally.left
+    const left = entry.isMerged ? 0 : copy.counts.left
     const isOwing = earlier.settles(provenance, action === 'discard' ? new Set() : copy.undelivered)
     if ((left > 0 && action !== 'discard') || (isOwing && action === undefined)) return
     const stays = action === undefined && copy.directory !== '' && !earlier.isDisposable(provenance)
@@ -253,7 +253,7 @@ export class SetAsideData {
     { left, stays }: { readonly left: number | undefined; readonly stays: boolean },
   ): Promise<void> {
     const { copy } = entry
-    const records = copy.tally.safe + copy.tally.left
+    const records = copy.counts.safe + copy.counts.left
     if (!this.#entries.includes(entry)) throw INTERRUPTED
     this.#hadOlderCopy ||= this.#olderCopies.includes(copy)
     const note = (_: Now, step: Step): void => {
@@ -281,8 +281,8 @@ export class SetAsideData {
       },
     )
     const { incarnation } = copy.provenance ?? {}
-    if (!isMerged && copy.tally.left > 0 && !this.#logged.has(incarnation))
-      this.#report('set-aside', copy.tally.left, nameOf(copy))
+    if (!isMerged && copy.counts.left > 0 && !this.#logged.has(incarnation))
+      this.#report('set-aside', copy.counts.left, nameOf(copy))
     this.#logged.add(incarnation)
   }
 
@@ -325,40 +325,40 @@ export class SetAsideData {
   }
 
   #describe(entry: Entry): SetAsideCopy {
-    const { directory, tally } = entry.copy
-    const left = entry.isMerged ? 0 : tally.left
+    const { directory, counts } = entry.copy
+    const left = entry.isMerged ? 0 : counts.left
     const advice = this.#adviceFor(entry)
     const warning =
       advice === '' || left === 0 ? advice : `${left} ${left === 1 ? 'record is' : 'records are'} set aside: ${advice}`
-    return { directory, records: tally.safe + tally.left, left, isErased: !this.#entries.includes(entry), warning }
+    return { directory, records: counts.safe + counts.left, left, isErased: !this.#entries.includes(entry), warning }
   }
 
   /** Empty while an operator has nothing to do. */
   #adviceFor(entry: Entry): string {
     const { copy, problem, isMerged, pauseBeats } = entry
-    const { provenance, tally, directory } = copy
+    const { provenance, counts, directory } = copy
     const { replica } = this.#host
     const name = nameOf(copy)
     if (problem !== '')
       return `${name} was set aside, and cannot be used. If that lasts, give it up with quorate recover --set-aside discard. ${problem}`
-    if (isMerged || provenance === undefined || tally.left === 0 || !this.#entries.includes(entry)) return ''
+    if (isMerged || provenance === undefined || counts.left === 0 || !this.#entries.includes(entry)) return ''
     const discard = 'give them up with quorate recover --set-aside discard'
     const save = `Save them for quorate restore with quorate recover FILE --data ${directory}, or ${discard}`
     const { earlier } = replica?.offers ?? {}
     if (earlier?.isOfCluster(provenance) === false) {
       const unknown = `${name} is not known to have been part of this cluster, so its records are not merged`
-      if (earlier.mayBeOlderCopy(provenance) && replica?.standing.knowsCollections === true && tally.missing > 0)
+      if (earlier.mayBeOlderCopy(provenance) && replica?.standing.knowsCollections === true && counts.missing > 0)
         return `${unknown}. If it was, run quorate recover --set-aside merge. Otherwise ${discard}`
       if (replica?.standing.isInSync === true) return `${unknown}. ${save}`
     }
-    if (tally.waiting > 0 && tally.undecided === 0) {
+    if (counts.waiting > 0 && counts.undecided === 0) {
       const remedy = 'If that lasts, run quorate recover --set-aside merge'
       return pauseBeats < WARNING_BEATS
         ? ''
-        : `${name} stays until all replicas have its records, and ${tally.why || 'some do not yet'}. ${remedy}`
+        : `${name} stays until all replicas have its records, and ${counts.why || 'some do not yet'}. ${remedy}`
     }
-    if (tally.undecided === 0)
-      return `${name} has ${tally.diverged > 0 ? 'writes that the cluster has gone on without' : 'damaged records'}, which no merge can add. ${save}`
+    if (counts.undecided === 0)
+      return `${name} has ${counts.diverged > 0 ? 'writes that the cluster has gone on without' : 'damaged records'}, which no merge can add. ${save}`
     return `${name} has values that the cluster lacks, and they may have been deleted meanwhile. Bring them back with quorate recover --set-aside merge, or ${discard}`
   }
 

@@ -13,7 +13,7 @@ import { isJournalKey } from '../../core/model/records/journal-key.ts'
 import type { Peers } from '../../core/peers/peers.ts'
 import type { BusyKey, DiskStatus, ReplicaState, Reported, ReportRequest } from '../../core/protocol/report-message.ts'
 import type { Replica } from '../../core/replica/replica.ts'
-import { KeyTraffic } from '../../core/reports/key-traffic.ts'
+import { KeyRequestCounts } from '../../core/reports/key-traffic.ts'
 import { topKeys } from '../../core/reports/record-tally.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import type { Engine } from '../../runtime/engine.ts'
@@ -155,7 +155,7 @@ export class LocalReports {
     const { host, system } = this.#config.engine
     const watch = this.#watch?.isDone === false ? this.#watch : { isDone: false }
     if (watch !== this.#watch) {
-      const [traffic, beganAtMs] = [new KeyTraffic((named) => replica.recordsOf(named)), performance.now()]
+      const [traffic, beganAtMs] = [new KeyRequestCounts((named) => replica.recordsOf(named)), performance.now()]
       const end = (): void => {
         host?.watchKeys(undefined)
         this.#busy = busiestIn(traffic, replica, performance.now() - beganAtMs)
@@ -209,7 +209,11 @@ export function requestsOf({ readsPerSecond, writesPerSecond }: BusyKey): number
   return readsPerSecond + writesPerSecond
 }
 
-function busiestIn(traffic: KeyTraffic, replica: Replica, tookMs: number): ReadonlyMap<number, readonly BusyKey[]> {
+function busiestIn(
+  traffic: KeyRequestCounts,
+  replica: Replica,
+  tookMs: number,
+): ReadonlyMap<number, readonly BusyKey[]> {
   const byKeyspace = new Map<number, BusyKey[]>()
   const perSecond = (count: number): number => Math.round((count * 10_000) / Math.max(1, tookMs)) / 10
   for (const { keyspace, key, reads, writes } of traffic.counts) {

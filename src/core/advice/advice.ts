@@ -5,7 +5,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { Level } from '../model/quorum/level.ts'
 import type { SampledRead } from '../protocol/sample-message.ts'
 import type { LevelQuorum } from '../requests/keyspace.ts'
-import { candidatesFor, type Candidate, type Subject } from './candidates.ts'
+import { candidatesFor, type CandidateSetting, type Subject } from './candidates.ts'
 import { estimate, type Estimate } from './estimate.ts'
 import { givenUp, isAsSturdy, keepsZones, survivedByAllCalls, zonesOfHolders, type Survival } from './survival.ts'
 import { Traffic, type ProcessSample } from './traffic.ts'
@@ -101,7 +101,7 @@ export interface Advice {
 }
 
 /** @internal */
-export interface Watched extends Omit<Subject, 'zones'>, Pick<Advice, 'durationMs' | 'unknown'> {
+export interface WatchedTraffic extends Omit<Subject, 'zones'>, Pick<Advice, 'durationMs' | 'unknown'> {
   /** For each part of the period, the samples that were taken together. */
   readonly periods: readonly (readonly ProcessSample[])[]
   /** Whether the options of the keyspace were changed during the period. */
@@ -130,7 +130,7 @@ export function adviceForCp({ name, n, leader }: KeyspaceDefinition): Advice {
 }
 
 /** @internal Pauses often, so that the caller can let other work run. */
-export function* adviceFor(watched: Watched): Generator<undefined, Advice> {
+export function* adviceFor(watched: WatchedTraffic): Generator<undefined, Advice> {
   const { definition, membership, durationMs, unknown } = watched
   const { layout } = membership
   const all = watched.periods.flat().filter(({ sample }) => sample.readCount + sample.writeCount > 0)
@@ -194,7 +194,7 @@ const UNKNOWN_TODAY = { stale: { low: 0, high: 1 }, behindMs: undefined } as con
 
 /** The reads as they were, each at its own level. */
 function* todayOf(
-  { keyspaceIn: present, isAlwaysFresh }: Candidate,
+  { keyspaceIn: present, isAlwaysFresh }: CandidateSetting,
   seen: { readonly all: readonly ProcessSample[]; readonly periods: readonly Traffic[]; readonly differing: number },
 ): Generator<undefined, Advice['today']> {
   if (isAlwaysFresh && seen.all.every((source) => hasOnlyStrictLevels(source, present)))
@@ -221,7 +221,7 @@ function rangeOf([low, high]: Interval, differing: number): StaleShare {
   return differing === 1 ? UNKNOWN_TODAY.stale : { low, high: Math.min(1, high + differing) }
 }
 
-function settingOf(candidate: Candidate, found: Estimate, differing: number): AdvisedSetting {
+function settingOf(candidate: CandidateSetting, found: Estimate, differing: number): AdvisedSetting {
   const { read, write, isCurrent, isAlwaysFresh, survival } = candidate
   const { readMs, writeMs, failedShare } = found
   const { replicas: survives, zones } = survival
@@ -240,7 +240,7 @@ function settingOf(candidate: Candidate, found: Estimate, differing: number): Ad
 }
 
 /** Whether its reads are all strict, and its writes wait for the keyspace's own quorum or for all replicas. */
-function hasOnlyStrictLevels({ zone, sample }: ProcessSample, present: Candidate['keyspaceIn']): boolean {
+function hasOnlyStrictLevels({ zone, sample }: ProcessSample, present: CandidateSetting['keyspaceIn']): boolean {
   const keyspace = present(zone)
   const levelsOf = (calls: readonly SampledRead[]): (string | undefined)[] => [
     ...new Set(calls.map(({ level }) => sample.levels[level - 1])),
@@ -281,7 +281,7 @@ function fastestOf(safe: readonly Row[]): Row | undefined {
   return gainMs > Math.max(GAIN_MS_MIN, GAIN_SHARE_MIN * meanMs) ? fastest : current
 }
 
-interface Findings extends Pick<Advice, 'reads' | 'writes' | 'failed' | 'n'> {
+interface TrafficTotals extends Pick<Advice, 'reads' | 'writes' | 'failed' | 'n'> {
   readonly hasBoundedReads: boolean
   readonly judgedReads: number
   readonly hasLeftOut: boolean
@@ -290,7 +290,10 @@ interface Findings extends Pick<Advice, 'reads' | 'writes' | 'failed' | 'n'> {
   readonly wanted: number
 }
 
-function notesFor({ definition, unknown, isAltered, hasUnwatchedWrites }: Watched, findings: Findings): AdviceNote[] {
+function notesFor(
+  { definition, unknown, isAltered, hasUnwatchedWrites }: WatchedTraffic,
+  findings: TrafficTotals,
+): AdviceNote[] {
   const { reads, writes, failed, hasBoundedReads, judgedReads, hasLeftOut, hasOwnLevels, differing, n, wanted } =
     findings
   const missing = Object.entries(unknown).map(([name, why]) => `${name} ${why}`)

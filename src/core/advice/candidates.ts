@@ -5,17 +5,17 @@ import { isCount } from '../model/options/copies.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Level } from '../model/quorum/level.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
-import { keyspacesOf, survivalOf, type Cluster, type KeyspaceIn, type Survival } from './survival.ts'
+import { keyspacesOf, survivalOf, type FrozenCluster, type KeyspaceIn, type Survival } from './survival.ts'
 
 /** A keyspace in one layout, which must not change meanwhile. */
-export interface Subject extends Cluster {
+export interface Subject extends FrozenCluster {
   /** As it is registered. */
   readonly definition: KeyspaceDefinition
   /** The zones of the processes that make calls, or may. */
   readonly zones: readonly string[]
 }
 
-export interface Candidate {
+export interface CandidateSetting {
   readonly read: Level
   readonly write: Level
   readonly isCurrent: boolean
@@ -35,7 +35,7 @@ const LOCAL_PAIRS = [
 ] as const
 
 /** The present setting first, then the pairs of counts, then the local levels if the replicas are in several zones. */
-export function candidatesFor(subject: Subject): readonly [Candidate, ...Candidate[]] {
+export function candidatesFor(subject: Subject): readonly [CandidateSetting, ...CandidateSetting[]] {
   const { definition, membership } = subject
   const { revised: _, ...effective } = inEffect(definition, membership.layout)
   const { n } = effective
@@ -48,7 +48,7 @@ export function candidatesFor(subject: Subject): readonly [Candidate, ...Candida
     ...counts.flatMap((r) => counts.map((w) => [String(r), String(w)] as const)),
     ...(hasZones ? LOCAL_PAIRS : []),
   ].filter(([read, write]) => read !== effective.read || write !== effective.write)
-  const proved = (pair: readonly [string, string], keyspaceIn: Candidate['keyspaceIn']): Candidate => {
+  const proved = (pair: readonly [string, string], keyspaceIn: CandidateSetting['keyspaceIn']): CandidateSetting => {
     const isStrictIn = (zone: string): boolean =>
       lists.every((list) => keyspaceIn(zone).readChoice(list, undefined).strict)
     return {

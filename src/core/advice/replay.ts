@@ -15,7 +15,7 @@ import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
 import { choose } from '../model/quorum/tally.ts'
 import type { LevelQuorum, Keyspace } from '../requests/keyspace.ts'
-import { legMs, type Caller, type KeyTraffic, type Read, type Traffic, type Write } from './traffic.ts'
+import { legMs, type Caller, type KeyTraffic, type ObservedRead, type Traffic, type ObservedWrite } from './traffic.ts'
 
 /** What a sample leaves open. Each replay makes one assumption about both. */
 export interface Assumption {
@@ -33,9 +33,9 @@ export interface ReplayPlan {
   readonly present: (zone: string) => Keyspace
   readonly tried: ((zone: string) => Keyspace) | undefined
   /** A call has ended. One that finds no quorum takes `Infinity`. */
-  readonly took: (call: Read | Write, ms: number) => void
+  readonly took: (call: ObservedRead | ObservedWrite, ms: number) => void
   /** A read has returned that can be judged. */
-  readonly judged: (call: Read, missed: Missed | undefined) => void
+  readonly judged: (call: ObservedRead, missed: Missed | undefined) => void
 }
 
 /** The oldest acknowledged write that a stale read has missed. Reads that miss the same write get the same object. */
@@ -44,7 +44,7 @@ export interface Missed {
   readonly behindMs: number
 }
 
-interface Version {
+interface ReplayedVersion {
   readonly caller: Caller | undefined
   /** Whether it replaces only what its caller has seen, so that a read needs this very write. */
   readonly isSibling: boolean
@@ -59,13 +59,13 @@ interface Version {
 }
 
 /** A call at its time in this replay. */
-interface Timed<Call = Read | Write> {
+interface Timed<Call = ObservedRead | ObservedWrite> {
   readonly call: Call
   readonly atMs: number
 }
 
 /** A request of a read: the time until it is at this position, and until its answer is back. */
-interface Request {
+interface ReplayedRequest {
   readonly position: number
   readonly wayMs: number
   readonly roundTripMs: number
@@ -74,11 +74,11 @@ interface Request {
 interface Reading {
   readonly choice: LevelQuorum
   /** The nearest replica comes first. */
-  readonly asked: readonly Request[]
+  readonly asked: readonly ReplayedRequest[]
 }
 
 /** One round of a write: when it has its dot and each position has stored it, counted from its start. */
-interface Round {
+interface ReplayedRound {
   readonly dotMs: number
   readonly storedMs: readonly number[]
   readonly quorumMs: number
@@ -91,7 +91,7 @@ const VERSIONS_MAX = 64
 /** The replay pauses after so many calls, so that its caller can let other work run. */
 const CALLS_PER_STEP = 64
 
-const BEFORE_SAMPLE: Version = {
+const BEFORE_SAMPLE: ReplayedVersion = {
   caller: undefined,
   isSibling: false,
   calledAtMs: -Infinity,
@@ -108,12 +108,12 @@ export class KeyReplay {
   /** What happens later, with the earliest last. */
   readonly #agenda: { readonly atMs: number; readonly run: () => void }[] = []
   /** The versions that may not be everywhere yet, in the order of their start. */
-  readonly #versions: Version[] = []
+  readonly #versions: ReplayedVersion[] = []
   /** The highest version that is everywhere, and the first later write that has lost to it by a clock. */
   #base = BEFORE_SAMPLE
-  #lost: Version | undefined
+  #lost: ReplayedVersion | undefined
   /** For each process with a write under way: the sets and updates that wait for it. */
-  readonly #held = new Map<Caller, Timed<Write>[]>()
+  readonly #held = new Map<Caller, Timed<ObservedWrite>[]>()
 
   constructor({ list, calls }: KeyTraffic, plan: ReplayPlan) {
     this.#plan = plan
@@ -134,7 +134,7 @@ export class KeyReplay {
     this.#runUntil(Infinity)
   }
 
-  #startOf(call: Read | Write): number {
+  #startOf(call: ObservedRead | ObservedWrite): number {
     const { present, tried, assumption } = this.#plan
     const { index, source } = call.caller
     const atMs = call.atMs + (index % 2 === 0 ? 1 : -1) * assumption.clockError * source.errorMs
@@ -148,11 +148,11 @@ export class KeyReplay {
     return Number.isFinite(earlierMs) ? atMs - earlierMs : atMs
   }
 
-  #keyspaceOf({ caller }: Read | Write): Keyspace {
+  #keyspaceOf({ caller }: ObservedRead | ObservedWrite): Keyspace {
     return (this.#plan.tried ?? this.#plan.present)(caller.source.zone)
   }
 
-  #levelOf({ level }: Read | Write): string | undefined {
+  #levelOf({ level }: ObservedRead | ObservedWrite): string | undefined {
     return this.#plan.tried === undefined ? level : undefined
   }
 
@@ -176,13 +176,13 @@ export class KeyReplay {
   }
 
   /** Whether a request finds the version at this position. It cannot overtake what its own process has sent before. */
-  #finds(version: Version, position: number, request: Timed, arrivesAtMs: number): boolean {
+  #finds(version: ReplayedVersion, position: number, request: Timed, arrivesAtMs: number): boolean {
     const thereAtMs = version.arrivesAtMs[position] as number
     if (thereAtMs <= arrivesAtMs) return true
     return thereAtMs < Infinity && version.caller === request.call.caller && version.sentAtMs <= request.atMs
   }
 
-  #highestAt(position: number, request: Timed, arrivesAtMs: number): Version {
+  #highestAt(position: number, request: Timed, arrivesAtMs: number): ReplayedVersion {
     let highest = this.#base
     for (const version of this.#versions)
       if (version.rank >= highest.rank && this.#finds(version, position, request, arrivesAtMs)) highest = version
@@ -190,7 +190,7 @@ export class KeyReplay {
   }
 
   /** The requests to the nearest quorum. */
-  #ask(caller: Caller, quorum: Quorum, draw: number, including?: number): Request[] | undefined {
+  #ask(caller: Caller, quorum: Quorum, draw: number, including?: number): ReplayedRequest[] | undefined {
     const nearest = caller.orderIn(this.#list)
     const order = including === undefined ? nearest : [including, ...nearest.filter((at) => at !== including)]
     const asked = choose(quorum, order)
@@ -207,7 +207,7 @@ export class KeyReplay {
     return this.#list.replicas[position] as number
   }
 
-  #read(read: Timed<Read>): void {
+  #read(read: Timed<ObservedRead>): void {
     const { call, atMs } = read
     const { traffic, took, judged, random } = this.#plan
     const choice = this.#keyspaceOf(call).readChoice(this.#list, this.#levelOf(call))
@@ -222,15 +222,15 @@ export class KeyReplay {
   }
 
   /** Near replicas send only a digest at first, and are asked again if it differs. Samples have no sizes, so values count as small. */
-  #gather(request: Timed, by: Reading, done: (result: Version, endMs: number) => void): void {
+  #gather(request: Timed, by: Reading, done: (result: ReplayedVersion, endMs: number) => void): void {
     const { asked } = by
     const answeredAtMs = request.atMs + slowestOf(asked)
     this.#later(answeredAtMs, () => {
-      const found = new Map<Request, Version>()
+      const found = new Map<ReplayedRequest, ReplayedVersion>()
       for (const one of asked) found.set(one, this.#highestAt(one.position, request, request.atMs + one.wayMs))
       const [nearest] = found.values()
       const differing = asked.filter((one) => found.get(one) !== nearest)
-      if (differing.length === 0) return done(nearest as Version, answeredAtMs)
+      if (differing.length === 0) return done(nearest as ReplayedVersion, answeredAtMs)
       const fetched = differing.filter(({ roundTripMs }) => roundTripMs < NEAR_MS)
       const fetchedAtMs = answeredAtMs + slowestOf(fetched)
       this.#later(fetchedAtMs, () => {
@@ -243,7 +243,12 @@ export class KeyReplay {
   }
 
   /** Sends the result to the replicas that were behind. Returns how long the read waits for that. */
-  #repair({ call, atMs }: Timed, { asked, choice }: Reading, result: Version, behind: readonly Request[]): number {
+  #repair(
+    { call, atMs }: Timed,
+    { asked, choice }: Reading,
+    result: ReplayedVersion,
+    behind: readonly ReplayedRequest[],
+  ): number {
     const keyspace = this.#keyspaceOf(call)
     const heldMs = this.#list.replicas.map(() => Infinity)
     for (const { position } of asked) heldMs[position] = 0
@@ -255,8 +260,12 @@ export class KeyReplay {
     return quorumMs(keyspace.writeChoice(this.#list, undefined).quorum, heldMs)
   }
 
-  #missedBy(read: Timed<Read>, result: Version, asked: readonly Request[]): Version | undefined {
-    const isMissed = (version: Version): boolean => {
+  #missedBy(
+    read: Timed<ObservedRead>,
+    result: ReplayedVersion,
+    asked: readonly ReplayedRequest[],
+  ): ReplayedVersion | undefined {
+    const isMissed = (version: ReplayedVersion): boolean => {
       if (version.acknowledgedAtMs >= read.atMs) return false
       if (!version.isSibling) return version.calledAtMs > result.acknowledgedAtMs
       const isFound = asked.some(({ position, wayMs }) => this.#finds(version, position, read, read.atMs + wayMs))
@@ -267,7 +276,7 @@ export class KeyReplay {
 
   /** The read before a write, if it has one and the replicas for it can be reached. */
   #readingBefore(
-    { kind, caller, timing }: Write,
+    { kind, caller, timing }: ObservedWrite,
     keyspace: Keyspace,
     write: LevelQuorum,
     draw: number,
@@ -279,7 +288,7 @@ export class KeyReplay {
   }
 
   /** The replica in the caller's process reports the dot before its flush. Only updates and writes at W = 1 wait for that flush. */
-  #roundOf({ caller, timing, kind }: Write, { quorum }: LevelQuorum): Round {
+  #roundOf({ caller, timing, kind }: ObservedWrite, { quorum }: LevelQuorum): ReplayedRound {
     const { first } = timing
     const firstMs = first === undefined ? 0 : legMs(timing, first)
     const isLocal = first !== undefined && this.#memberAt(first) === caller.source.local
@@ -290,8 +299,8 @@ export class KeyReplay {
   }
 
   /** Sends the last of these writes, with which all of them end. */
-  #write(writes: readonly Timed<Write>[], nowMs: number): void {
-    const last = writes.at(-1) as Timed<Write>
+  #write(writes: readonly Timed<ObservedWrite>[], nowMs: number): void {
+    const last = writes.at(-1) as Timed<ObservedWrite>
     const { call } = last
     const keyspace = this.#keyspaceOf(call)
     const choice = keyspace.writeChoice(this.#list, this.#levelOf(call))
@@ -302,7 +311,7 @@ export class KeyReplay {
       return this.#ended(writes, nowMs, Infinity)
     if (call.kind !== 'put') this.#held.set(call.caller, [])
     const mayWriteTwice = call.kind === 'set' && choice.strict && choice.seesEarlierWrites
-    const send = (atMs: number, earlier: readonly Version[]): void => {
+    const send = (atMs: number, earlier: readonly ReplayedVersion[]): void => {
       const version = this.#send(last, round, { atMs, isStrict: choice.strict })
       const endMs = atMs + round.quorumMs
       this.#later(endMs, () => {
@@ -317,8 +326,8 @@ export class KeyReplay {
     this.#gather({ call, atMs: nowMs }, reading, (_, endMs) => this.#later(endMs, () => send(endMs, [])))
   }
 
-  #ended(writes: readonly Timed<Write>[], nowMs: number, acknowledgedAtMs: number): void {
-    const { caller, kind } = (writes.at(-1) as Timed<Write>).call
+  #ended(writes: readonly Timed<ObservedWrite>[], nowMs: number, acknowledgedAtMs: number): void {
+    const { caller, kind } = (writes.at(-1) as Timed<ObservedWrite>).call
     for (const { call, atMs } of writes) this.#plan.took(call, acknowledgedAtMs - atMs)
     if (kind === 'put') return
     const held = this.#held.get(caller) ?? []
@@ -326,7 +335,11 @@ export class KeyReplay {
     if (held.length > 0) this.#write(held, nowMs)
   }
 
-  #send(write: Timed<Write>, round: Round, at: { readonly atMs: number; readonly isStrict: boolean }): Version {
+  #send(
+    write: Timed<ObservedWrite>,
+    round: ReplayedRound,
+    at: { readonly atMs: number; readonly isStrict: boolean },
+  ): ReplayedVersion {
     const { caller, timing, kind, clockMs } = write.call
     const { atMs } = at
     const draw = this.#plan.random.fraction()
@@ -355,10 +368,15 @@ export class KeyReplay {
   }
 
   /** Whether a replica that has answered in time held a version that this one has not replaced. */
-  #hasRival(version: Version, { timing: { first } }: Write, round: Round, sentAtMs: number): boolean {
-    const cameFirst = (other: Version, position: number): boolean =>
+  #hasRival(
+    version: ReplayedVersion,
+    { timing: { first } }: ObservedWrite,
+    round: ReplayedRound,
+    sentAtMs: number,
+  ): boolean {
+    const cameFirst = (other: ReplayedVersion, position: number): boolean =>
       (other.arrivesAtMs[position] as number) < (version.arrivesAtMs[position] as number)
-    const isRival = (other: Version): boolean => {
+    const isRival = (other: ReplayedVersion): boolean => {
       if (other.caller === version.caller && other.sentAtMs <= sentAtMs) return false
       if (first === undefined ? other.rank <= version.rank : cameFirst(other, first)) return false
       return round.storedMs.some((ms, position) => ms <= round.quorumMs && cameFirst(other, position))
@@ -367,7 +385,7 @@ export class KeyReplay {
   }
 }
 
-function slowestOf(requests: readonly Request[]): number {
+function slowestOf(requests: readonly ReplayedRequest[]): number {
   return Math.max(0, ...requests.map(({ roundTripMs }) => roundTripMs))
 }
 

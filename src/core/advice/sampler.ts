@@ -33,7 +33,7 @@ export interface SamplerHost {
 /** A write that has ended with a later one of its key, and has sent nothing itself. */
 export type SharedWrite = Pick<PutCall, 'keyspace' | 'key' | 'level' | 'replaces' | 'calledAtMs' | 'timeoutMs'>
 
-type Open<Of> = { -readonly [Field in keyof Of]: Of[Field] }
+type Mutable<Of> = { -readonly [Field in keyof Of]: Of[Field] }
 
 /** A write or a probe whose answers are still being noted. */
 interface Awaited {
@@ -44,8 +44,8 @@ interface Awaited {
   positions: number
   readonly times: (number | undefined)[]
   readonly write?: SampledWrite
-  readonly timing?: Open<WriteTiming>
-  readonly probe?: Open<Probe>
+  readonly timing?: Mutable<WriteTiming>
+  readonly probe?: Mutable<Probe>
   digest?: number
 }
 

@@ -15,7 +15,7 @@ const SAMPLERS_MAX = 8
 /** A sample is given up if its request is not repeated for this long. */
 export const UNASKED_MS_MAX = 10_000
 
-interface Running {
+interface RunningSampler {
   readonly sampler: Sampler
   /** The link over which it was asked for; `undefined` within this process. */
   readonly asker: object | undefined
@@ -27,7 +27,7 @@ export class Samplers {
   /** Whether any sample is being taken. */
   isActive = false
   readonly #host: SamplerHost
-  readonly #running = new Map<number, Running>()
+  readonly #running = new Map<number, RunningSampler>()
   #probes = 0
 
   constructor(host: Omit<SamplerHost, 'nextProbeId'>) {

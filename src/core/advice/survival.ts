@@ -7,22 +7,22 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import { firstPositions } from '../model/quorum/quorum.ts'
 import { Keyspace, type LevelQuorum } from '../requests/keyspace.ts'
 
-interface Sides<T> {
+interface ReadsAndWrites<T> {
   readonly reads: T
   readonly writes: T
 }
 
 export interface Survival {
   /** How many of a key's replicas can fail, whichever they are. */
-  readonly replicas: Sides<number>
+  readonly replicas: ReadsAndWrites<number>
   /** The zones of which any one can be lost, while the calls of the others go on. `undefined` with a single zone. */
-  readonly zones: Sides<readonly string[]> | undefined
+  readonly zones: ReadsAndWrites<readonly string[]> | undefined
   /** A name for each kind of call that waits for no other zone, by its zone and its key's replicas. */
   readonly localCalls: ReadonlySet<string>
 }
 
 /** The members in one layout, which must not change meanwhile. */
-export interface Cluster {
+export interface FrozenCluster {
   readonly membership: Membership
   readonly isFleet: boolean
 }
@@ -31,12 +31,12 @@ export interface Cluster {
 export type KeyspaceIn = (zone: string) => Keyspace
 
 /** The quorums of one zone's calls on the keys of one list. */
-interface Choice extends Sides<LevelQuorum> {
+interface Choice extends ReadsAndWrites<LevelQuorum> {
   readonly zone: string
   readonly list: PreferenceList
 }
 
-export function keyspacesOf(definition: KeyspaceDefinition, { membership, isFleet }: Cluster): KeyspaceIn {
+export function keyspacesOf(definition: KeyspaceDefinition, { membership, isFleet }: FrozenCluster): KeyspaceIn {
   const byZone = new Map<string, Keyspace>()
   const resolved = { definition, repair: undefined, timeoutMs: undefined }
   return (zone) => {
@@ -69,9 +69,9 @@ export function survivalOf(
     }),
   )
   /** The further failures that each side survives after the loss of a zone, or -1. */
-  const spareWithout = (lost: string | undefined): Sides<number> => {
+  const spareWithout = (lost: string | undefined): ReadsAndWrites<number> => {
     const left = choices.filter(({ zone }) => zone !== lost)
-    const spare = (side: keyof Sides<unknown>): number =>
+    const spare = (side: keyof ReadsAndWrites<unknown>): number =>
       Math.min(...left.map((one) => one[side].quorum.spare(allOf(one.list) & ~inZone(one.list, lost))))
     const needsVoters = !isCp && left.some(({ reads }) => reads.isReplaceable)
     const voters = needsVoters ? spareVoters(layout, (voter) => members[voter]?.zone !== lost) : Infinity
@@ -81,7 +81,7 @@ export function survivalOf(
   }
   const zones = zonesOfHolders(membership)
   const losses = zones.map((zone) => ({ zone, ...spareWithout(zone) }))
-  const survived = (side: keyof Sides<unknown>): string[] =>
+  const survived = (side: keyof ReadsAndWrites<unknown>): string[] =>
     losses.filter((loss) => loss[side] >= 0).map(({ zone }) => zone)
   return {
     replicas: spareWithout(undefined),

@@ -17,7 +17,7 @@ export interface ProcessSample {
   readonly sample: TrafficSample
 }
 
-export interface Read {
+export interface ObservedRead {
   readonly kind: 'read'
   readonly caller: Caller
   readonly atMs: number
@@ -25,13 +25,13 @@ export interface Read {
   readonly timeoutMs: number
 }
 
-export interface Write extends Omit<Read, 'kind'>, Pick<SampledWrite, 'kind' | 'clockMs'> {
+export interface ObservedWrite extends Omit<ObservedRead, 'kind'>, Pick<SampledWrite, 'kind' | 'clockMs'> {
   readonly timing: WriteTiming
 }
 
 export interface KeyTraffic {
   readonly list: PreferenceList
-  readonly calls: (Read | Write)[]
+  readonly calls: (ObservedRead | ObservedWrite)[]
 }
 
 /** Copies that differ are explained by a write within so many times the lag, plus this time. */
@@ -191,12 +191,12 @@ function listOf(key: number, lists: readonly PreferenceList[]): PreferenceList {
   return lists[partitionIn(key)] as PreferenceList
 }
 
-function callOf({ atMs, level, timeoutMs }: SampledRead, caller: Caller): Omit<Read, 'kind'> {
+function callOf({ atMs, level, timeoutMs }: SampledRead, caller: Caller): Omit<ObservedRead, 'kind'> {
   return { caller, atMs: atMs - caller.source.aheadMs, level: caller.source.sample.levels[level - 1], timeoutMs }
 }
 
 /** With their keys. A write that was folded borrows the timing of its key's nearest write that was sent. */
-function* writesOf(caller: Caller, lists: readonly PreferenceList[]): Generator<readonly [number, Write]> {
+function* writesOf(caller: Caller, lists: readonly PreferenceList[]): Generator<readonly [number, ObservedWrite]> {
   const { writes } = caller.source.sample
   const latest = new Map<number, WriteTiming>()
   for (const { key, timing } of writes) if (timing !== undefined && !latest.has(key)) latest.set(key, timing)

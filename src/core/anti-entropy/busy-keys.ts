@@ -58,7 +58,7 @@ export interface BusySource {
   readonly read: ReadRecord
 }
 
-interface BusyKey {
+interface ChangingKey {
   readonly name: KeyName
   readonly copies: number
   readonly position: number
@@ -70,7 +70,7 @@ interface BusyKey {
 export class BusyKeys {
   readonly #source: BusySource
   /** Filled once a difference is found. */
-  #byPartition: Map<number, BusyKey[]> | undefined
+  #byPartition: Map<number, ChangingKey[]> | undefined
   /** The digest of each key when it was last named in a request. */
   readonly #asked = new Map<KeyName, number>()
   /** The keys that have to be transferred, each with its n. */
@@ -152,14 +152,14 @@ export class BusyKeys {
     return names.map((name) => digestOf(this.#source.read(name)))
   }
 
-  #within(copies: number, { partition, from, to }: PositionRange): readonly BusyKey[] {
+  #within(copies: number, { partition, from, to }: PositionRange): readonly ChangingKey[] {
     const keys = (this.#byPartition ??= byPartition(this.#source)).get(partition) ?? []
     return keys.filter((key) => key.copies === copies && key.position >= from && key.position < to)
   }
 }
 
-function byPartition({ changed }: BusySource): Map<number, BusyKey[]> {
-  const keys = new Map<number, BusyKey[]>()
+function byPartition({ changed }: BusySource): Map<number, ChangingKey[]> {
+  const keys = new Map<number, ChangingKey[]>()
   for (const [order, { keyspace, key, copies }] of changed().entries()) {
     const name = { keyspace, key }
     const { partition, position } = hashPositionOf(name)

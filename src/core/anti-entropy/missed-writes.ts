@@ -46,7 +46,7 @@ export interface MissedWritesHost {
 type LookupCallback = (found: Found | undefined, now: Now, step: Step) => void
 
 /** Keys with the same n, which one offer can name together. */
-interface Batch {
+interface OfferedKeys {
   readonly copies: number
   readonly names: readonly KeyName[]
   /** The part of the log that they come from. */
@@ -65,11 +65,11 @@ interface Push {
   /** The spans that the peer may lack and that were not read from the log yet. Later writes reach it directly. */
   spans: readonly Span[]
   /** The keys that were taken from the spans, and wait for an offer. */
-  readonly batches: Batch[]
-  readonly offers: Set<Offer>
+  readonly batches: OfferedKeys[]
+  readonly offers: Set<SentOffer>
   readonly window: CopyWindow
   /** The batches whose records are being read, and the size that each offer is expected to have. */
-  readonly reading: Set<Batch>
+  readonly reading: Set<OfferedKeys>
   offerBytes: number
   /** The offers that the peer has declined in a row, and the time until which it is left alone. */
   declined: number
@@ -82,7 +82,7 @@ interface Push {
 }
 
 /** The records of a batch on their way. */
-interface Offer extends Batch {
+interface SentOffer extends OfferedKeys {
   readonly transfer: Transfer
   readonly flight: Flight
   /** The time at which the records were read. */
@@ -225,7 +225,7 @@ export class MissedWrites {
     if (spans.length === 0) return
     this.#host.sendDefinitions(peer, step)
     const window = this.#host.windowTo(peer)
-    const work = { spans, batches: [], reading: new Set<Batch>(), offers: new Set<Offer>() }
+    const work = { spans, batches: [], reading: new Set<OfferedKeys>(), offers: new Set<SentOffer>() }
     const pace = { window, offerBytes: window.sizeBytes, nextAtMs: -Infinity, declined: 0, pausedUntilMs: -Infinity }
     this.#pushes.set(peer, { peer, ...work, ...pace, offered: 0, sentBytes: 0, rounds: 0 })
   }
@@ -247,7 +247,7 @@ export class MissedWrites {
     }
   }
 
-  #read(push: Push, batch: Batch, sinceMs: number, step: Step): void {
+  #read(push: Push, batch: OfferedKeys, sinceMs: number, step: Step): void {
     const { copies, names } = batch
     push.reading.add(batch)
     this.#host.lookUp({ kind: 'named', names, sizeBytesMax: push.window.messageBytes }, step, (found, at, then) => {
@@ -306,7 +306,7 @@ export class MissedWrites {
   }
 
   /** Sends an offer that is due, unless its last attempt may still wait in a queue of the link. */
-  #send(push: Push, offer: Offer, { monoMs: nowMs }: Now, step: Step): void {
+  #send(push: Push, offer: SentOffer, { monoMs: nowMs }: Now, step: Step): void {
     const isDue = nowMs >= offer.dueAtMs
     if (isDue) offer.dueAtMs = nowMs + TIMEOUT_HEARTBEATS * this.#host.heartbeatMs
     step.wakeAt = Math.min(step.wakeAt, offer.dueAtMs)

@@ -14,7 +14,7 @@ export interface ScheduleConfig {
   readonly usable: (peer: number, nowMs: number) => boolean
 }
 
-interface Turn {
+interface ScheduledPeer {
   readonly peer: number
   dueAtMs: number
   isUsable: boolean
@@ -32,7 +32,7 @@ const DECLINED_MS = 1_000
 
 export class SessionSchedule {
   readonly #config: ScheduleConfig
-  readonly #turns: Turn[] = []
+  readonly #entries: ScheduledPeer[] = []
   #hasBegun = false
 
   constructor(config: ScheduleConfig) {
@@ -42,56 +42,56 @@ export class SessionSchedule {
 
   /** A member was added. */
   add(peer: number): void {
-    this.#turns.push({ peer, dueAtMs: Infinity, isUsable: false, isRequested: false })
+    this.#entries.push({ peer, dueAtMs: Infinity, isUsable: false, isRequested: false })
   }
 
   /** The peer whose session is due next, among those that `accepts` accepts. */
   next(nowMs: number, accepts: (peer: number) => boolean): number | undefined {
     this.#updateReachable(nowMs)
-    let first: Turn | undefined
-    for (const turn of this.#turns) {
-      const isDue = turn.isRequested || (turn.isUsable && turn.dueAtMs <= nowMs)
-      if (!isDue || !accepts(turn.peer)) continue
-      if (first === undefined || turn.dueAtMs < first.dueAtMs) first = turn
+    let first: ScheduledPeer | undefined
+    for (const entry of this.#entries) {
+      const isDue = entry.isRequested || (entry.isUsable && entry.dueAtMs <= nowMs)
+      if (!isDue || !accepts(entry.peer)) continue
+      if (first === undefined || entry.dueAtMs < first.dueAtMs) first = entry
     }
     return first?.peer
   }
 
   /** Makes sessions with these peers due at once, reachable or not. */
   demand(peers: readonly number[]): void {
-    for (const turn of this.#turns) if (peers.includes(turn.peer)) turn.isRequested = true
+    for (const entry of this.#entries) if (peers.includes(entry.peer)) entry.isRequested = true
   }
 
   /** Makes sessions with these peers due as soon as they are reachable. */
   hasten(peers: readonly number[], nowMs: number): void {
-    for (const turn of this.#turns) if (peers.includes(turn.peer)) turn.dueAtMs = Math.min(turn.dueAtMs, nowMs)
+    for (const entry of this.#entries) if (peers.includes(entry.peer)) entry.dueAtMs = Math.min(entry.dueAtMs, nowMs)
   }
 
   /** Withdraws the requests made by `demand`. */
   relax(): void {
-    for (const turn of this.#turns) turn.isRequested = false
+    for (const entry of this.#entries) entry.isRequested = false
   }
 
   /** A session with this peer begins. Returns whether it was requested with `demand`. */
   began(peer: number): boolean {
-    const turn = this.#turns.find((other) => other.peer === peer)
-    const isRequested = turn?.isRequested === true
-    if (turn !== undefined) turn.isRequested = false
+    const entry = this.#entries.find((other) => other.peer === peer)
+    const isRequested = entry?.isRequested === true
+    if (entry !== undefined) entry.isRequested = false
     return isRequested
   }
 
   ended(peer: number, { declined, nowMs }: { readonly declined: boolean; readonly nowMs: number }): void {
-    const turn = this.#turns.find((other) => other.peer === peer)
-    if (turn === undefined) return
+    const entry = this.#entries.find((other) => other.peer === peer)
+    if (entry === undefined) return
     const { periodMs, random } = this.#config
     const nextMs = periodMs * (1 - JITTER * random.fraction())
-    turn.dueAtMs = periodMs > 0 ? nowMs + (declined ? Math.min(DECLINED_MS, nextMs) : nextMs) : Infinity
+    entry.dueAtMs = periodMs > 0 ? nowMs + (declined ? Math.min(DECLINED_MS, nextMs) : nextMs) : Infinity
   }
 
   /** The time of the next due session. Sessions that are already due wait for something other than time. */
   wakeAfter(nowMs: number): number {
     let atMs = Infinity
-    for (const { dueAtMs, isUsable } of this.#turns) {
+    for (const { dueAtMs, isUsable } of this.#entries) {
       if (isUsable && dueAtMs > nowMs) atMs = Math.min(atMs, dueAtMs)
     }
     return atMs
@@ -99,13 +99,13 @@ export class SessionSchedule {
 
   #updateReachable(nowMs: number): void {
     const { periodMs, random, usable } = this.#config
-    for (const turn of this.#turns) {
-      if (!this.#hasBegun && periodMs > 0) turn.dueAtMs = nowMs + periodMs * random.fraction()
-      const isUsable = usable(turn.peer, nowMs)
-      if (isUsable && !turn.isUsable && periodMs > 0) {
-        turn.dueAtMs = Math.min(turn.dueAtMs, nowMs + Math.min(RETURN * periodMs, RETURN_MS_MAX) * random.fraction())
+    for (const entry of this.#entries) {
+      if (!this.#hasBegun && periodMs > 0) entry.dueAtMs = nowMs + periodMs * random.fraction()
+      const isUsable = usable(entry.peer, nowMs)
+      if (isUsable && !entry.isUsable && periodMs > 0) {
+        entry.dueAtMs = Math.min(entry.dueAtMs, nowMs + Math.min(RETURN * periodMs, RETURN_MS_MAX) * random.fraction())
       }
-      turn.isUsable = isUsable
+      entry.isUsable = isUsable
     }
     this.#hasBegun = true
   }

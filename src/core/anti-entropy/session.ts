@@ -37,7 +37,7 @@ import { childrenThatDiffer, isSmall, nodesIn, type SessionLimits } from './sess
 import type { Found, FoundHashes, FoundRecords, Lookup } from '../model/hash-tree/record-lookup.ts'
 import type { SharedPartitions } from './shared-partitions.ts'
 import { OpenRequests, type RequestTiming } from './open-requests.ts'
-import { TransferQueue, type Batch } from './transfer-queue.ts'
+import { TransferQueue, type TransferPositions } from './transfer-queue.ts'
 import { BusyKeys, type BusySource } from './busy-keys.ts'
 
 /**
@@ -96,7 +96,7 @@ export interface SessionConfig extends RequestTiming {
   readonly busy?: BusySource | undefined
 }
 
-interface Pending<Of> {
+interface AwaitedAnswer<Of> {
   readonly copies: number
   readonly of: Of
 }
@@ -110,7 +110,7 @@ interface Listed {
 
 /** A transfer, and the time at which its records were read. */
 interface Reading {
-  readonly batch: Batch
+  readonly batch: TransferPositions
   readonly sinceMs: number
 }
 
@@ -138,8 +138,8 @@ export class AntiEntropySession {
   readonly #config: SessionConfig
   readonly #shared: (copies: number) => readonly number[]
   /** The remaining work: nodes to compare, ranges to request, lists to compare, and records to transfer. */
-  readonly #nodes: Pending<number>[] = []
-  readonly #ranges: Pending<PositionRange>[] = []
+  readonly #nodes: AwaitedAnswer<number>[] = []
+  readonly #ranges: AwaitedAnswer<PositionRange>[] = []
   readonly #lists: Listed[] = []
   readonly #transfers = new TransferQueue()
   readonly #busy: BusyKeys
@@ -425,14 +425,14 @@ function averaged(before: number | undefined, { records, done }: Pick<Transferre
 
 /** Removes entries with the same n from the end of a list, until they count as `countMax`. */
 function lastOf<Of>(
-  list: Pending<Of>[],
+  list: AwaitedAnswer<Of>[],
   countMax: number,
   countOf: (of: Of) => number = () => 1,
 ): { readonly copies: number; readonly all: Of[] } {
-  const copies = (list.at(-1) as Pending<Of>).copies
+  const copies = (list.at(-1) as AwaitedAnswer<Of>).copies
   const all: Of[] = []
   for (let count = 0; count < countMax && list.at(-1)?.copies === copies;) {
-    const { of } = list.pop() as Pending<Of>
+    const { of } = list.pop() as AwaitedAnswer<Of>
     all.push(of)
     count += countOf(of)
   }

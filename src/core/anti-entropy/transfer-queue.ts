@@ -17,7 +17,7 @@ interface Entry {
 }
 
 /** The positions of one transfer. Only the first can have records to skip. */
-export interface Batch {
+export interface TransferPositions {
   readonly copies: number
   readonly entries: readonly Entry[]
   /** The positions to offer, and the number of records to skip in the first one. */
@@ -63,7 +63,7 @@ export class TransferQueue {
   }
 
   /** Begins a transfer of up to `countMax` positions. */
-  take(countMax: number): Batch {
+  take(countMax: number): TransferPositions {
     const { copies } = this
     let count = 1
     while (count < countMax && this.#entries[count]?.copies === copies && this.#entries[count]?.skip === 0) count++
@@ -77,7 +77,7 @@ export class TransferQueue {
    * that go into the same message, so the peer does not send back what it just received.
    */
   taken(
-    { entries }: Batch,
+    { entries }: TransferPositions,
     found: { readonly done: number; readonly skip: number },
   ): { readonly wanted: readonly number[]; readonly skip: number } {
     let offered = 0

@@ -18,7 +18,7 @@ import { compareRanks, highestOf, rankOf, type Rank } from '../model/records/ran
 import type { DottedRecord } from '../model/records/record.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
 import type { Written } from '../protocol/message.ts'
-import type { Conflicts } from './put-plan.ts'
+import type { ReportedConflicts } from './put-plan.ts'
 
 /** What a replica holds beside a record that it has just stored. */
 export type Report =
@@ -97,7 +97,7 @@ export class ConflictReports {
   }
 
   /** @param stored the positions that have stored the write, and would know of earlier writes of the key */
-  summary(quorum: Quorum, stored: number): Omit<Conflicts, 'rank'> {
+  summary(quorum: Quorum, stored: number): Omit<ReportedConflicts, 'rank'> {
     const isReported = this.#recovering === 0 || quorum.met(stored & ~this.#recovering)
     if (this.#outranked === 0 || quorum.met(this.rankedHighestAt(stored))) return { beside: this.#lower, isReported }
     const beside = this.#higher === undefined ? this.#lower : joinContexts(this.#higher, this.#lower ?? EMPTY_CONTEXT)

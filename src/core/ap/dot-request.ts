@@ -21,7 +21,7 @@ import { hasLargeValue, type PutPlan } from './put-plan.ts'
 const ORDERER_LINK_SHARE = 1 / 4
 
 /** The write that needs the dot. */
-export interface Write extends Operation {
+export interface DotlessWrite extends Operation {
   readonly plan: PutPlan
   /** Requests are about to go to these positions. */
   willAsk(positions: number): void
@@ -37,7 +37,7 @@ export interface BatchedRequest {
 }
 
 export class DotRequest {
-  readonly #write: Write
+  readonly #write: DotlessWrite
   /** Whether all earlier attempts of a retry were this same call, which the coordinator has restarted. */
   readonly #isRenewed: boolean
   /** The replica that was asked last: its position or -1, and the process that the request names. */
@@ -58,7 +58,7 @@ export class DotRequest {
   /** Whether the orderer has refused an update in a way that holds for all its attempts. */
   #hasFailedCondition = false
 
-  constructor(write: Write, { isRenewed }: { readonly isRenewed: boolean }) {
+  constructor(write: DotlessWrite, { isRenewed }: { readonly isRenewed: boolean }) {
     this.#write = write
     this.#isRenewed = isRenewed
     this.#incarnation = write.plan.coordinatingIncarnation ?? 0

@@ -52,7 +52,7 @@ export interface PutPlan {
 /**
  * What the replicas have reported of other writes. A map decides by it whether it has to write again (overwrite.ts).
  */
-export interface Conflicts {
+export interface ReportedConflicts {
   /** The versions that replicas hold beside this one, if the write was to replace all that they held. */
   readonly beside?: CausalContext | undefined
   /** Whether a write quorum could report `beside`, or, with `lww`, whether there is a newer write. */
@@ -65,7 +65,7 @@ export interface Conflicts {
 
 export type WriteGuarantees = Pick<LevelQuorum, 'strict' | 'containsReadQuorum' | 'seesEarlierWrites'>
 
-export interface PutResult extends Conflicts {
+export interface PutResult extends ReportedConflicts {
   readonly kind: 'put'
   /** Those of the quorum that it has used. The keyspace may have been altered since the call. */
   readonly write?: WriteGuarantees | undefined

@@ -27,7 +27,7 @@ export interface SessionState {
  * `ask-replicas`: the read asks all other replicas. `ask-collections`: it also asks which tombstones they have
  * collected.
  */
-export type Verdict = 'return' | 'ask-replicas' | 'ask-collections'
+export type SessionVerdict = 'return' | 'ask-replicas' | 'ask-collections'
 
 export class SessionCheck {
   readonly #state: SessionState
@@ -45,7 +45,7 @@ export class SessionCheck {
   }
 
   /** @param isOfAll whether `merged` is known to cover the copies of all replicas */
-  judge(merged: StoredRecord | undefined, { isOfAll }: { readonly isOfAll: boolean }): Verdict {
+  judge(merged: StoredRecord | undefined, { isOfAll }: { readonly isOfAll: boolean }): SessionVerdict {
     const { keyspace, seen, exposedIn } = this.#state
     this.#isUnmet = false
     if (covers(contextOf(merged), seen)) return 'return'

@@ -28,7 +28,7 @@ export interface CallWindowOptions {
   readonly inFlightMax: number
 }
 
-interface Pong {
+interface PongTiming {
   readonly sentAtMs: number
   readonly nowMs: number
   /** Whether calls wait for a higher limit. */
@@ -112,7 +112,7 @@ export class CallWindow {
   }
 
   /** A replica answered a ping. */
-  ponged(replica: number, { sentAtMs, nowMs, isNeeded, responseMs }: Pong): void {
+  ponged(replica: number, { sentAtMs, nowMs, isNeeded, responseMs }: PongTiming): void {
     const tookMs = nowMs - sentAtMs
     const { leastMs, congestion } = this.#options.peers.linkTo(replica)
     const queuedMs = responseMs - leastMs

@@ -35,7 +35,7 @@ const NUMBERS = Math.floor((BATCH_IDS_END - BATCH_IDS) / STRIDE)
 /** Each call may have to be compared with all open batches. */
 const OPEN_MAX = 32
 /**
- * The map of batches is replaced after so many, and that of lanes with each flush. A table that a `Map` has discarded
+ * The map of batches is replaced after so many, and that of routes with each flush. A table that a `Map` has discarded
  * keeps its entries and points to the next table. So in a map that lives long, every batch and route would survive
  * until a full collection.
  */
@@ -55,7 +55,7 @@ export interface BatcherHost extends BatchHost {
 }
 
 /** A route since the last flush, and the open batch of its calls. */
-interface Lane {
+interface OpenRoute {
   readonly route: Route
   batch: Batch | undefined
 }
@@ -71,7 +71,7 @@ export class Batcher {
    */
   readonly #operations = new Map<number, number>()
   /** By the replicas of a preference list. */
-  #lanes = new Map<readonly number[], Lane[]>()
+  #routes = new Map<readonly number[], OpenRoute[]>()
   /** Batches that calls can still join, in the order in which they began. */
   #open: Batch[] = []
   #withUnsent: Batch[] = []
@@ -99,10 +99,10 @@ export class Batcher {
   begin(call: Call, now: Now, step: Step, queued?: Operation): number {
     if (!this.#takes(call, now)) return 0
     const list = call.keyspace.listOf(call.key)
-    const lane = this.#laneOf(call, list, now)
-    if (lane === undefined || (queued !== undefined && ownListOf(queued).replicas !== lane.route.list.replicas))
+    const opened = this.#routeFor(call, list, now)
+    if (opened === undefined || (queued !== undefined && ownListOf(queued).replicas !== opened.route.list.replicas))
       return 0
-    const { route } = lane
+    const { route } = opened
     if (call.kind === 'put' && call.affinity !== undefined && route.first >= 0) {
       const { affinity } = call
       if (affinity.replica < 0) affinity.replica = route.replicas[0] as number
@@ -115,10 +115,10 @@ export class Batcher {
       this.#seal(now, step)
     }
     for (const other of this.#open) {
-      if (other !== lane.batch && mayComeFirst(other, call, list)) this.#seal(now, step)
+      if (other !== opened.batch && mayComeFirst(other, call, list)) this.#seal(now, step)
     }
-    if (lane.batch === undefined || lane.batch.sentAtMs >= 0) lane.batch = this.#batchFor(call, route, now, step)
-    const { batch } = lane
+    if (opened.batch === undefined || opened.batch.sentAtMs >= 0) opened.batch = this.#batchFor(call, route, now, step)
+    const { batch } = opened
     const id = batch.id + batch.calls.length
     batch.joins(list.partition)
     batch.add(call, route, queued, now, step)
@@ -147,17 +147,17 @@ export class Batcher {
     )
   }
 
-  #laneOf(call: BatchCall, list: PreferenceList, now: Now): Lane | undefined {
+  #routeFor(call: BatchCall, list: PreferenceList, now: Now): OpenRoute | undefined {
     const drawn = call.kind === 'get' ? call.keyspace.drawRead(call, list, this.#host.random) : 0
-    const lanes = this.#lanes.get(list.replicas)
-    if (lanes !== undefined && list.joint === undefined)
-      for (const lane of lanes) if (lane.route.isFor(call) && lane.route.drawn === drawn) return lane
+    const routes = this.#routes.get(list.replicas)
+    if (routes !== undefined && list.joint === undefined)
+      for (const opened of routes) if (opened.route.isFor(call) && opened.route.drawn === drawn) return opened
     const route = routeOf(call, list, this.#host.peers.view(list, now.monoMs), drawn)
     if (route === undefined || this.#isInDoubt(route, now)) return undefined
-    const lane = { route, batch: undefined }
-    if (lanes === undefined || lanes.length >= OPEN_MAX) this.#lanes.set(list.replicas, [lane])
-    else lanes.push(lane)
-    return lane
+    const opened = { route, batch: undefined }
+    if (routes === undefined || routes.length >= OPEN_MAX) this.#routes.set(list.replicas, [opened])
+    else routes.push(opened)
+    return opened
   }
 
   /** Only an operation decides what becomes of a strict read whose replicas were replaced, or may have been. */
@@ -192,7 +192,7 @@ export class Batcher {
       this.#withUnsent = []
     }
     this.#seal(now, step)
-    if (this.#lanes.size > 0) this.#lanes = new Map()
+    if (this.#routes.size > 0) this.#routes = new Map()
   }
 
   /** Sends the first requests of all open batches, in the order of their ids. */

@@ -11,7 +11,7 @@ import { setOf } from '../model/membership/member-set.ts'
 import { inZone } from '../model/membership/zones.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { Now } from '../protocol/step.ts'
-import type { Outcome, RequestFacts } from '../reconfiguration/change-requests.ts'
+import type { RequestResult, RequestFacts } from '../reconfiguration/change-requests.ts'
 import { withFleetTarget, withPinnedSize } from './fleet-target.ts'
 import type { Attendance } from './roster.ts'
 import type { MoveConfig } from '../reconfiguration/move.ts'
@@ -287,7 +287,7 @@ export class FleetSteward implements Steward {
   }
 
   /** The layout with the target that the members should have now, or the reason why they cannot have it. */
-  withTarget(facts: RequestFacts & { readonly isCalm: boolean }): Outcome {
+  withTarget(facts: RequestFacts & { readonly isCalm: boolean }): RequestResult {
     const layout = this.#layout
     const { fleet, now, number } = layout
     const isComplete = facts.isCalm && now.holders.length >= STARTED_HOLDERS && isAtRest(layout)

@@ -8,7 +8,7 @@ import { indexOf } from '../model/membership/membership.ts'
 import { hasOnlyCopy } from '../model/membership/placement.ts'
 import { placesIn, publicName } from '../model/membership/places.ts'
 import { fitsAllKeys } from '../model/membership/prove-quorums.ts'
-import { setTarget, type Outcome, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
+import { setTarget, type RequestResult, withShrinking, type RequestFacts } from '../reconfiguration/change-requests.ts'
 import { ELASTIC } from './elastic-target.ts'
 import { FIXED_SIZE } from './fixed-size-target.ts'
 import { Roster, type FleetFacts, type TargetRules } from './roster.ts'
@@ -18,7 +18,7 @@ import { hasReachedTarget } from '../reconfiguration/plan.ts'
 import { findRoleProblem, rolesFor } from '../reconfiguration/roles.ts'
 
 /** Returns the same layout object if nothing has to change. */
-export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): Outcome {
+export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): RequestResult {
   const roster = new Roster(layout, facts)
   const rules = layout.fleet?.size === undefined ? ELASTIC : FIXED_SIZE
   const holders = rules.holders(roster)
@@ -42,7 +42,7 @@ function besideSilent(roster: Roster, holders: readonly number[]): ClusterLayout
   return 'verdict' in outcome ? undefined : outcome
 }
 
-function retargeted(roster: Roster, kept: readonly number[]): Outcome {
+function retargeted(roster: Roster, kept: readonly number[]): RequestResult {
   const { layout, facts, lost } = roster
   // The successors have gone, so those that have the keys keep them.
   const holders = kept.length > 0 ? kept : layout.now.holders.filter((member) => roster.at(member).isGivenUp !== true)

@@ -23,9 +23,9 @@ export interface OwnFacts {
  * - `returns`: the layout has the stop of an earlier run, which stays there until the replica has caught up.
  * - `is-back`: it has caught up, and takes that stop back.
  */
-type Stage = 'runs' | 'stops' | 'returns' | 'is-back'
+type OwnStage = 'runs' | 'stops' | 'returns' | 'is-back'
 
-function stageOf({ intent }: Member, { isStopping, isWhole }: OwnFacts): Stage {
+function stageOf({ intent }: Member, { isStopping, isWhole }: OwnFacts): OwnStage {
   if (isStopping) return 'stops'
   if (intent === undefined) return 'runs'
   return isWhole ? 'is-back' : 'returns'

@@ -7,7 +7,7 @@
  *
  * Nothing is merged: a stale address can lead from staging to production.
  */
-import type { Claim, FleetState } from '../model/membership/fleet-state.ts'
+import type { ClusterClaim, FleetState } from '../model/membership/fleet-state.ts'
 
 export interface Rival {
   /** Its bootstrap number. */
@@ -22,7 +22,7 @@ const BEATEN_MAX = 8
 export function afterMeeting(
   own: Rival & { readonly fleet: FleetState },
   rivals: readonly Rival[],
-  claim: Claim,
+  claim: ClusterClaim,
 ): FleetState {
   const { bootstrapNumber, fleet } = own
   const { beaten = [], termFloor = 0 } = fleet
@@ -53,7 +53,7 @@ export function afterMeeting(
 }
 
 /** A claim only grows, so members that differ in their clocks do not take turns at changing it. */
-function hasOutgrown(now: Claim, before: Claim): boolean {
+function hasOutgrown(now: ClusterClaim, before: ClusterClaim): boolean {
   return (
     (Number(now.isWritten) - Number(before.isWritten) || Number(now.isEstablished) - Number(before.isEstablished)) > 0
   )

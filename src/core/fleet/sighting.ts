@@ -13,7 +13,7 @@ import { EXPECTED_BEATS, REFUSED_BEATS, REJECTED_MS_MIN, STABLE_BEATS } from './
 export type Urls = Readonly<Record<string, string>>
 
 /** An address of another process. */
-export interface Probe {
+export interface ProbedAddress {
   readonly url: string
   /** `searcher`: it has no cluster. `refusal`: of the handshake. `closed`: the connection is refused. */
   readonly answer: 'replica' | 'searcher' | 'refusal' | 'closed' | 'silence'
@@ -51,7 +51,7 @@ export interface Sighting {
   readonly listedAtMs: number
   /** Why there is no list. */
   readonly problem: string | undefined
-  readonly probes: readonly Probe[]
+  readonly probes: readonly ProbedAddress[]
   readonly clusters: readonly FoundCluster[]
   /** Processes that are restarting on their data. */
   readonly returning: readonly { readonly id: string; readonly bootstrapNumber: number; readonly url: string }[]
@@ -123,7 +123,7 @@ export function unanswered({ site, probes }: Sighting): readonly string[] {
 
 /** Whether discovery has given a list, and every address has said that it has no replica. */
 export function findsNoReplica({ listedAtMs, problem, probes }: Sighting): boolean {
-  const isNo = ({ answer }: Probe): boolean => answer === 'searcher' || answer === 'closed'
+  const isNo = ({ answer }: ProbedAddress): boolean => answer === 'searcher' || answer === 'closed'
   return listedAtMs < Infinity && problem === undefined && probes.every(isNo)
 }
 
@@ -136,14 +136,14 @@ export function refusalOfAll(
   { probes }: Sighting,
   { heartbeatMs, nowMs }: Readonly<Record<'heartbeatMs' | 'nowMs', number>>,
 ): ErrorCode | undefined {
-  const isSure = ({ answer, sinceMs }: Probe): boolean =>
+  const isSure = ({ answer, sinceMs }: ProbedAddress): boolean =>
     answer === 'refusal' && nowMs - sinceMs >= REFUSED_BEATS * heartbeatMs
   return probes.every(isSure) ? probes[0]?.code : undefined
 }
 
 /** Whether discovery works, and lists only processes that answer. */
 export function listsOnlyLive({ isListed, problem, probes }: Sighting): boolean {
-  const isLive = ({ answer }: Probe): boolean => answer !== 'silence' && answer !== 'closed'
+  const isLive = ({ answer }: ProbedAddress): boolean => answer !== 'silence' && answer !== 'closed'
   return isListed && problem === undefined && probes.every((probe) => !probe.isListed || isLive(probe))
 }
 
@@ -163,7 +163,7 @@ export function largestFirst(clusters: readonly FoundCluster[]): readonly FoundC
 }
 
 /** What is known of the addresses that do not answer. */
-export function reasonsOf(probes: readonly Probe[]): string {
+export function reasonsOf(probes: readonly ProbedAddress[]): string {
   const closed = probes.filter(({ answer }) => answer === 'closed').map(({ url }) => url)
   const urls = new Map<string, string[]>()
   for (const { url, answer, reason } of probes) {

@@ -23,7 +23,7 @@ export interface KeyTurnsHost {
 /** `undefined` is the leader's own process. */
 type Sender = Address | undefined
 
-interface Turn {
+interface KeyGrant {
   readonly sender: Sender
   /** The calls that have waited for it. */
   readonly calls: ReadonlySet<LeaderCall>
@@ -35,11 +35,11 @@ interface Turn {
   endsAtMs: number
 }
 
-interface BusyKey {
+interface ContendedKey {
   readonly waiting: Map<Sender, LeaderCall[]>
   /** The senders that have had a turn, the latest one last. */
   readonly served: Set<Sender>
-  turn: Turn | undefined
+  turn: KeyGrant | undefined
 }
 
 /** How long a process takes from getting a value to its next attempt. */
@@ -54,7 +54,7 @@ export class KeyTurns {
   /** The duration of the leader's last round. It stands in for the distance of a process that has had no turn yet. */
   roundMs = 0
   readonly #host: KeyTurnsHost
-  readonly #keys = new Map<string, BusyKey>()
+  readonly #keys = new Map<string, ContendedKey>()
   readonly #reactions = new RecentMap<Sender, Reaction>(SENDERS_MAX)
   #isAdvancing = false
 
@@ -153,7 +153,7 @@ export class KeyTurns {
   }
 
   /** Only the first attempt is waited for while the key is idle: an update whose function has thrown makes none. */
-  #isInUse(key: string, { invited, arrived }: Turn): boolean {
+  #isInUse(key: string, { invited, arrived }: KeyGrant): boolean {
     if (invited > 0 && arrived === 0) return true
     return (invited === 0 || arrived < invited) && !this.#host.isIdle(key)
   }
@@ -167,7 +167,7 @@ export class KeyTurns {
 }
 
 /** The waiting sender whose last turn is longest ago. By arrival, the leader's own process would have every second turn. */
-function nextSender({ waiting, served }: BusyKey): Sender {
+function nextSender({ waiting, served }: ContendedKey): Sender {
   const newcomers = [...waiting.keys()].filter((sender) => !served.has(sender))
   const [next] = newcomers.length > 0 ? newcomers : [...served].filter((sender) => waiting.has(sender))
   served.delete(next)

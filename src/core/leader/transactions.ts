@@ -45,14 +45,14 @@ export interface TransactionsHost {
 
 type Failed = Parameters<LeaderCall['failed']>[0]
 
-interface Slot {
+interface TransactionSlot {
   isBusy: boolean
   /** Keys whose registers are still to be written. */
   unwritten: number
 }
 
 /** A transaction that waits. */
-interface Waiting {
+interface WaitingTransaction {
   readonly call: LeaderCall
   readonly entries: readonly LeaderEntry[]
 }
@@ -63,10 +63,10 @@ export class Transactions {
   /** Slots that are still to be read. */
   #reading: { left: number } | undefined = undefined
   /** By key, the transactions that wait for it. The first of all its keys is next. */
-  readonly #queues = new Map<string, Waiting[]>()
+  readonly #queues = new Map<string, WaitingTransaction[]>()
   /** Transactions that wait only for a slot. */
-  readonly #ready = new Set<Waiting>()
-  #slots: readonly Slot[] = []
+  readonly #ready = new Set<WaitingTransaction>()
+  #slots: readonly TransactionSlot[] = []
   readonly #unwritten = new Map<string, Unwritten[]>()
   /** Batches that are being written to the journal. */
   readonly #committing = new Set<TransactionBatch>()
@@ -129,7 +129,7 @@ export class Transactions {
     const unwritten = this.#unwritten.get(key)
     if (unwritten === undefined) return
     this.#unwritten.delete(key)
-    for (const { slot } of unwritten) (this.#slots[slot] as Slot).unwritten--
+    for (const { slot } of unwritten) (this.#slots[slot] as TransactionSlot).unwritten--
     if (!this.hasUnwritten) this.#serveFlushing(now, step)
     this.#commitReady(now, step)
   }
@@ -195,7 +195,7 @@ export class Transactions {
   }
 
   #note(key: string, unwritten: Unwritten): void {
-    ;(this.#slots[unwritten.slot] as Slot).unwritten++
+    ;(this.#slots[unwritten.slot] as TransactionSlot).unwritten++
     append(this.#unwritten, key, unwritten)
   }
 
@@ -214,12 +214,12 @@ export class Transactions {
     if (next !== undefined) this.#check(next, now, step)
   }
 
-  #isFirst(waiting: Waiting): boolean {
+  #isFirst(waiting: WaitingTransaction): boolean {
     return waiting.entries.every(({ key }) => this.#queues.get(key)?.[0] === waiting)
   }
 
   /** Commits the transaction if it is ready. Otherwise reads its unknown keys, or waits for earlier transactions. */
-  #check(waiting: Waiting, now: Now, step: Step): void {
+  #check(waiting: WaitingTransaction, now: Now, step: Step): void {
     if (waiting.call.isOver) return this.#drop(waiting, now, step)
     if (!this.#isFirst(waiting)) return
     const missing = waiting.entries.filter((entry) => !isUsable(entry, now.wallMs))
@@ -235,7 +235,7 @@ export class Transactions {
   }
 
   /** Takes the transaction out of its queues. */
-  #dequeue(waiting: Waiting): void {
+  #dequeue(waiting: WaitingTransaction): void {
     this.#ready.delete(waiting)
     for (const { key } of waiting.entries) {
       const queue = this.#queues.get(key)
@@ -245,7 +245,7 @@ export class Transactions {
     }
   }
 
-  #drop(waiting: Waiting, now: Now, step: Step): void {
+  #drop(waiting: WaitingTransaction, now: Now, step: Step): void {
     this.#dequeue(waiting)
     for (const entry of waiting.entries) this.#resume(entry, now, step)
   }
@@ -298,7 +298,7 @@ export class Transactions {
 
   #commit(batch: TransactionBatch, slot: number, now: Now, step: Step): void {
     if (batch.changed.size === 0) return this.#end(batch, undefined, now, step)
-    const place = this.#slots[slot] as Slot
+    const place = this.#slots[slot] as TransactionSlot
     place.isBusy = true
     this.#committing.add(batch)
     // Keys that are only read are locked too: the results hold only once the whole batch is committed.
@@ -319,7 +319,7 @@ export class Transactions {
     now: Now,
     step: Step,
   ): void {
-    ;(this.#slots[slot] as Slot).isBusy = false
+    ;(this.#slots[slot] as TransactionSlot).isBusy = false
     for (const entry of batch.used) entry.isLocked = false
     for (const [entry, { state, change }] of batch.changed) {
       this.#host.changed(entry, state, change.applied)

@@ -6,9 +6,9 @@ import { readIntact, type Records } from '../model/records/storage-view.ts'
 import { OFFERED_MAX } from '../protocol/offer-message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { OfferCallback, OfferSender } from './offer-sender.ts'
-import { Tally } from './tally.ts'
+import { OfferCounts } from './offer-counts.ts'
 
-export type KeyName = Pick<RecordWrite, 'keyspace' | 'key'>
+export type OfferedKey = Pick<RecordWrite, 'keyspace' | 'key'>
 
 export interface KeyOffersConfig {
   readonly records: Records
@@ -20,13 +20,13 @@ const PAGE_BYTES = 1_048_576
 const PAUSE_MS = 1
 
 export class KeyOffers {
-  readonly tally: Tally = new Tally()
+  readonly counts: OfferCounts = new OfferCounts()
   readonly #config: KeyOffersConfig
   /** In the order of their keyspaces. Pages are taken from the end. */
-  readonly #names: KeyName[]
+  readonly #names: OfferedKey[]
   #openPages = 0
 
-  constructor(config: KeyOffersConfig, names: readonly KeyName[]) {
+  constructor(config: KeyOffersConfig, names: readonly OfferedKey[]) {
     const distinct = new Map(names.map((name) => [`${name.keyspace}/${name.key}`, name]))
     this.#config = config
     this.#names = [...distinct.values()].toSorted((a, b) => a.keyspace - b.keyspace)
@@ -42,7 +42,7 @@ export class KeyOffers {
     const keyspace = this.#names.at(-1)?.keyspace
     if (keyspace === undefined || !sender.hasRoom) return
     const done: OfferCallback = (result, { monoMs }, then) => {
-      this.tally.add(result)
+      this.counts.add(result)
       this.#openPages--
       then.wakeAt = Math.min(then.wakeAt, monoMs)
     }
@@ -63,7 +63,7 @@ export class KeyOffers {
     const page: RecordWrite[] = []
     for (let count = 0, sizeBytes = 0; count < OFFERED_MAX && sizeBytes < PAGE_BYTES; count++) {
       if (this.#names.at(-1)?.keyspace !== keyspace || (count > 0 && records.diskReads?.isSpent === true)) break
-      const { key } = this.#names.pop() as KeyName
+      const { key } = this.#names.pop() as OfferedKey
       const record = readIntact(records, keyspace, key)
       if (record === undefined) continue
       page.push({ keyspace, key, record })
@@ -74,8 +74,8 @@ export class KeyOffers {
 }
 
 /** The keys that a log has noted after a position. */
-export function keysSince(log: ChangeLog, position: number): KeyName[] {
-  const names: KeyName[] = []
+export function keysSince(log: ChangeLog, position: number): OfferedKey[] {
+  const names: OfferedKey[] = []
   log.eachKey(position, (keyspace, key) => names.push({ keyspace, key }) > 0)
   return names
 }

@@ -22,11 +22,11 @@ import type { Address, Now, Step } from '../protocol/step.ts'
 import { FORCED_GAP } from '../reconfiguration/change-requests.ts'
 import type { Remove } from '../tombstones/record-remover.ts'
 import type { OfferResult, OfferSender } from './offer-sender.ts'
-import { Tally, URGENT_PAUSE_BEATS } from './tally.ts'
+import { OfferCounts, URGENT_PAUSE_BEATS } from './offer-counts.ts'
 import { debtOf } from '../model/membership/owed-writes.ts'
 import type { ReplicaStanding } from '../recovery/standing.ts'
 
-type Name = Pick<RecordWrite, 'keyspace' | 'key'>
+type LeftoverKey = Pick<RecordWrite, 'keyspace' | 'key'>
 
 export interface LeftoversConfig {
   readonly index: number
@@ -39,7 +39,7 @@ export interface LeftoversConfig {
   readonly definitions: ReadonlyMap<number, KeyspaceDefinition>
   readonly placements: Placements
   readonly records: Records
-  readonly hints: { has(name: Name): boolean }
+  readonly hints: { has(name: LeftoverKey): boolean }
   readonly standing: Pick<ReplicaStanding, 'isTrusted'>
   readonly sender: Pick<OfferSender, 'offer' | 'hasRoom'>
   readonly usable: (replica: number, nowMs: number) => boolean
@@ -61,8 +61,8 @@ const RETRY_MS = 5_000
 
 interface Pass {
   /** A walk, or names in the order of their keyspaces. */
-  readonly source: ScanCursor | Name[]
-  readonly tally: Tally
+  readonly source: ScanCursor | LeftoverKey[]
+  readonly counts: OfferCounts
   /** `Infinity` while a page is read. */
   nextAtMs: number
   /** The pages that are being offered, and whether they are the last. */
@@ -72,9 +72,9 @@ interface Pass {
 
 export class Leftovers {
   /** The result of the last walk since this member has given up its keys. */
-  handover: Tally | undefined
+  handover: OfferCounts | undefined
   readonly #config: LeftoversConfig
-  readonly #names = new Map<string, Name>()
+  readonly #names = new Map<string, LeftoverKey>()
   #isDue: boolean
   #needsWalk: boolean
   #pass: Pass | undefined
@@ -126,13 +126,13 @@ export class Leftovers {
   }
 
   /** This record has become a leftover. */
-  add(name: Name, step: Step): void {
+  add(name: LeftoverKey, step: Step): void {
     this.#remember(name)
     this.#pauseBeats = Math.min(this.#pauseBeats, URGENT_PAUSE_BEATS)
     this.#setDue(true, step)
   }
 
-  #remember({ keyspace, key }: Name): void {
+  #remember({ keyspace, key }: LeftoverKey): void {
     if (this.#names.size < NAMES_MAX) this.#names.set(`${keyspace}/${key}`, { keyspace, key })
     else this.#needsWalk = true
   }
@@ -170,7 +170,7 @@ export class Leftovers {
     const source = this.#needsWalk || isOut ? new ScanCursor(definitions.keys()) : names
     this.#needsWalk = false
     this.#names.clear()
-    return { source, tally: new Tally(), nextAtMs: nowMs, open: 0, isRead: false }
+    return { source, counts: new OfferCounts(), nextAtMs: nowMs, open: 0, isRead: false }
   }
 
   #continue(pass: Pass, now: Now, step: Step): void {
@@ -184,13 +184,13 @@ export class Leftovers {
     step.scans.push({ to: LEFTOVER_SCAN, request: { kind: 'scan', round: 0, prefix: '', limit: OFFERED_MAX, ...page } })
   }
 
-  #takePage(names: Name[]): readonly RecordWrite[] {
-    const { keyspace } = names.at(-1) as Name
+  #takePage(names: LeftoverKey[]): readonly RecordWrite[] {
+    const { keyspace } = names.at(-1) as LeftoverKey
     const page: RecordWrite[] = []
     for (let count = 0, sizeBytes = 0; count < OFFERED_MAX && sizeBytes < PAGE_BYTES; count++) {
       if (names.at(-1)?.keyspace !== keyspace) break
       if (count > 0 && this.#config.records.diskReads?.isSpent === true) break
-      const write = this.#leftover(names.pop() as Name)
+      const write = this.#leftover(names.pop() as LeftoverKey)
       if (write === undefined) continue
       page.push(write)
       sizeBytes += recordSizeBytes(write)
@@ -207,7 +207,7 @@ export class Leftovers {
       return pass.source.retry()
     }
     pass.source.advance(page)
-    if (this.#isOutIn(this.#config.membership.layout)) pass.tally.damaged += page.damaged?.length ?? 0
+    if (this.#isOutIn(this.#config.membership.layout)) pass.counts.damaged += page.damaged?.length ?? 0
     const leftovers = page.entries.filter((entry) => this.#isLeftover(entry))
     this.#offer(pass, leftovers, now, step)
   }
@@ -220,7 +220,7 @@ export class Leftovers {
     }
     const done = (result: OfferResult, { monoMs }: Now, then: Step): void => {
       if (this.#pass !== pass) return
-      pass.tally.add(result)
+      pass.counts.add(result)
       pass.open--
       then.wakeAt = Math.min(then.wakeAt, monoMs + PAUSE_MS)
       this.#erase(records, result, then)
@@ -249,37 +249,37 @@ export class Leftovers {
     this.#config.remove(erased, 'moved', step)
   }
 
-  #end({ tally }: Pass, step: Step): void {
+  #end({ counts }: Pass, step: Step): void {
     const isOut = this.#isOutIn(this.#config.membership.layout)
     this.#pass = this.#pausedAtMs = undefined
-    this.#pauseBeats = tally.waiting === 0 ? 1 : tally.pauseAfter(this.#pauseBeats)
-    if (isOut) this.handover = tally
+    this.#pauseBeats = counts.waiting === 0 ? 1 : counts.pauseAfter(this.#pauseBeats)
+    if (isOut) this.handover = counts
     else this.#setDue(this.#needsWalk || this.#names.size > 0, step)
-    if (tally.safe > 0 && !isOut)
-      step.logs.push({ state: 'erased', count: tally.safe, why: 'other replicas have these keys now' })
+    if (counts.safe > 0 && !isOut)
+      step.logs.push({ state: 'erased', count: counts.safe, why: 'other replicas have these keys now' })
     // A replica that restarts is no reason for a warning.
     const isStuck = this.#pauseBeats >= URGENT_PAUSE_BEATS
     if (isStuck && !this.#hasWarned)
-      step.logs.push({ state: 'kept', count: tally.waiting, why: `their keys have other replicas, and ${tally.why}` })
-    this.#hasWarned = tally.waiting > 0 && (this.#hasWarned || isStuck)
+      step.logs.push({ state: 'kept', count: counts.waiting, why: `their keys have other replicas, and ${counts.why}` })
+    this.#hasWarned = counts.waiting > 0 && (this.#hasWarned || isStuck)
   }
 
   /** Whether the key has only other replicas. Records of unknown keyspaces are kept. */
-  hasMoved({ keyspace, key }: Name): boolean {
+  hasMoved({ keyspace, key }: LeftoverKey): boolean {
     const { index, definitions, placements } = this.#config
     const definition = definitions.get(keyspace)
     return definition !== undefined && !isIn(placements.of(definition).holdersOf(partitionOf(key)), index)
   }
 
   /** The records of hints are delivered by hint-offers.ts, unless this member leaves. */
-  #isLeftover(name: Name): boolean {
+  #isLeftover(name: LeftoverKey): boolean {
     const { membership, hints } = this.#config
     if (!this.hasMoved(name)) return false
     return this.#isOutIn(membership.layout) || !hints.has(name)
   }
 
   /** The record as it is stored now, if it is a leftover and can be read. */
-  #leftover({ keyspace, key }: Name): RecordWrite | undefined {
+  #leftover({ keyspace, key }: LeftoverKey): RecordWrite | undefined {
     try {
       const record = this.#isLeftover({ keyspace, key }) ? this.#config.records.read(keyspace, key) : undefined
       return record && { keyspace, key, record }

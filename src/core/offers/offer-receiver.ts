@@ -5,7 +5,7 @@ import { isIn } from '../model/membership/member-set.ts'
 import { partitionOf, type Placements } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Records } from '../model/records/storage-view.ts'
-import type { Offer, Offered, OfferEntry, Verdict } from '../protocol/offer-message.ts'
+import type { Offer, Offered, OfferEntry, OfferVerdict } from '../protocol/offer-message.ts'
 import { refusalText } from '../protocol/refusal.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { CollectionHistory } from '../tombstones/collection-history.ts'
@@ -27,7 +27,7 @@ export interface OfferReceiverConfig {
   readonly messageAge: Pick<MessageAge, 'isTooOld'>
 }
 
-type Judged = Exclude<Verdict, 'refused'> | { readonly why: string }
+type Judged = Exclude<OfferVerdict, 'refused'> | { readonly why: string }
 
 export class OfferReceiver {
   readonly #config: OfferReceiverConfig

@@ -14,7 +14,7 @@ import type { CopyWindow, Flight } from '../peers/copy-window.ts'
 import type { Offer, Offered } from '../protocol/offer-message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { OfferReceiver } from './offer-receiver.ts'
-import { fateOf, offerDigest, type Fate, type Reply } from './verdicts.ts'
+import { fateOf, offerDigest, type Fate, type OfferReply } from './verdicts.ts'
 
 export interface OfferSenderConfig {
   readonly index: number
@@ -53,11 +53,11 @@ export interface OfferResult {
 
 export type OfferCallback = (result: OfferResult, now: Now, step: Step) => void
 
-interface Round {
+interface OfferRound {
   readonly page: OfferPage
   readonly readAtMs: number
   /** By record. */
-  readonly replies: readonly Reply[][]
+  readonly replies: readonly OfferReply[][]
   readonly done: OfferCallback
   readonly sizeBytes: number
   /** The number of its parts that have no answer yet. */
@@ -66,19 +66,19 @@ interface Round {
 }
 
 /** Records of a round, by their positions in the page, of which one replica gets the digests or the records themselves. */
-interface Part {
-  readonly round: Round
+interface OfferPart {
+  readonly round: OfferRound
   readonly peer: number
   readonly positions: readonly number[]
   readonly hasRecords: boolean
 }
 
 /** The offers to one replica. */
-interface Lane {
+interface OfferQueue {
   readonly window: CopyWindow
-  readonly waiting: Part[]
+  readonly waiting: OfferPart[]
   /** By the id of the request. */
-  readonly sent: Map<number, Part & { readonly flight: Flight }>
+  readonly sent: Map<number, OfferPart & { readonly flight: Flight }>
   timeoutBeats: number
 }
 
@@ -93,7 +93,7 @@ const OPEN_BYTES_MIN = 2 * 1024 * 1024
 
 export class OfferSender {
   readonly #config: OfferSenderConfig
-  readonly #lanes = new Map<number, Lane>()
+  readonly #queues = new Map<number, OfferQueue>()
   /** The size of the pages that wait for answers. */
   #openBytes = 0
   #lastId: number
@@ -105,7 +105,7 @@ export class OfferSender {
 
   /** Whether the links can take another page before the open ones have ended. */
   get hasRoom(): boolean {
-    const windowBytes = Math.max(0, ...Array.from(this.#lanes.values(), ({ window }) => window.sizeBytes))
+    const windowBytes = Math.max(0, ...Array.from(this.#queues.values(), ({ window }) => window.sizeBytes))
     return this.#openBytes < OPEN_BYTES_MIN + OPEN_WINDOWS * windowBytes
   }
 
@@ -135,50 +135,50 @@ export class OfferSender {
   /** Late, duplicate and unknown answers are ignored. */
   answered(answer: Offered, peer: number, now: Now, step: Step): void {
     const { id, verdicts } = answer
-    const lane = this.#lanes.get(peer)
-    const part = lane?.sent.get(id)
-    if (lane === undefined || part?.positions.length !== verdicts.length) return
+    const queue = this.#queues.get(peer)
+    const part = queue?.sent.get(id)
+    if (queue === undefined || part?.positions.length !== verdicts.length) return
     if (part.hasRecords && verdicts.includes('wanted')) return
-    lane.sent.delete(id)
-    lane.window.answered(part.flight, now.monoMs)
+    queue.sent.delete(id)
+    queue.window.answered(part.flight, now.monoMs)
     this.#note(part, answer, now, step)
-    this.#fill(lane, now, step)
-    if (lane.sent.size === 0) lane.timeoutBeats = Math.max(TIMEOUT_BEATS.min, lane.timeoutBeats - 1)
+    this.#fill(queue, now, step)
+    if (queue.sent.size === 0) queue.timeoutBeats = Math.max(TIMEOUT_BEATS.min, queue.timeoutBeats - 1)
   }
 
   tick(now: Now, step: Step): void {
     const { options, usable } = this.#config
-    for (const [peer, lane] of this.#lanes) {
-      const { window, sent, waiting, timeoutBeats } = lane
+    for (const [peer, queue] of this.#queues) {
+      const { window, sent, waiting, timeoutBeats } = queue
       const [oldest] = sent.values()
       if (oldest === undefined) continue
       const { sentAtMs } = oldest.flight
       const isLate = now.monoMs >= sentAtMs + timeoutBeats * options.heartbeatMs && window.isLost(sentAtMs, now.monoMs)
       if (!isLate && usable(peer, now.monoMs)) continue
-      this.#newLane(peer).timeoutBeats = Math.min(TIMEOUT_BEATS.max, (isLate ? 2 : 1) * timeoutBeats)
+      this.#newQueue(peer).timeoutBeats = Math.min(TIMEOUT_BEATS.max, (isLate ? 2 : 1) * timeoutBeats)
       for (const part of [...sent.values(), ...waiting]) this.#abandon(part, now, step)
     }
   }
 
-  #newLane(peer: number): Lane {
-    const lane = { window: this.#config.windowTo(peer), waiting: [], sent: new Map(), timeoutBeats: TIMEOUT_BEATS.min }
-    this.#lanes.set(peer, lane)
-    return lane
+  #newQueue(peer: number): OfferQueue {
+    const queue = { window: this.#config.windowTo(peer), waiting: [], sent: new Map(), timeoutBeats: TIMEOUT_BEATS.min }
+    this.#queues.set(peer, queue)
+    return queue
   }
 
-  #ask(part: Part, now: Now, step: Step): void {
+  #ask(part: OfferPart, now: Now, step: Step): void {
     const { index, receiver } = this.#config
     if (part.peer === index)
       return this.#note(part, receiver.answer(this.#offerOf(part, 0), index, now, step), now, step)
-    const lane = this.#lanes.get(part.peer) ?? this.#newLane(part.peer)
+    const queue = this.#queues.get(part.peer) ?? this.#newQueue(part.peer)
     // Digests go first, so that the next records are known before the link runs dry.
-    lane.waiting[part.hasRecords ? 'push' : 'unshift'](part)
-    this.#fill(lane, now, step)
+    queue.waiting[part.hasRecords ? 'push' : 'unshift'](part)
+    this.#fill(queue, now, step)
   }
 
-  #fill({ window, waiting, sent }: Lane, { monoMs }: Now, step: Step): void {
+  #fill({ window, waiting, sent }: OfferQueue, { monoMs }: Now, step: Step): void {
     while (waiting.length > 0 && window.hasRoom()) {
-      const whole = waiting.shift() as Part
+      const whole = waiting.shift() as OfferPart
       const { round, peer, positions, hasRecords } = whole
       let [count, sizeBytes] = [0, 0]
       for (; count < positions.length; count++) {
@@ -198,7 +198,7 @@ export class OfferSender {
     }
   }
 
-  #offerOf({ round, positions, hasRecords }: Part, asOf: number): Offer {
+  #offerOf({ round, positions, hasRecords }: OfferPart, asOf: number): Offer {
     const { keyspace, source, seen, records } = round.page
     const entries = positions.map((at) => {
       const { key, record } = records[at] as RecordWrite
@@ -207,7 +207,7 @@ export class OfferSender {
     return { kind: 'offer', id: ++this.#lastId, keyspace, source, seen, asOf, entries }
   }
 
-  #note({ round, peer, positions }: Part, { verdicts, isDurable, why }: Offered, now: Now, step: Step): void {
+  #note({ round, peer, positions }: OfferPart, { verdicts, isDurable, why }: Offered, now: Now, step: Step): void {
     const isLessDurable = round.page.isDurable && !isDurable
     const wanted: number[] = []
     if (why !== '') round.why = `${this.#nameOf(peer)} refuses them: ${why}`
@@ -220,14 +220,14 @@ export class OfferSender {
     else this.#close(round, now, step)
   }
 
-  #abandon({ round, peer, positions }: Part, now: Now, step: Step): void {
-    const reply: Reply = { verdict: 'refused', isLessDurable: false }
+  #abandon({ round, peer, positions }: OfferPart, now: Now, step: Step): void {
+    const reply: OfferReply = { verdict: 'refused', isLessDurable: false }
     for (const at of positions) round.replies[at]?.push(reply)
     round.why ||= `${this.#nameOf(peer)} does not respond`
     this.#close(round, now, step)
   }
 
-  #close(round: Round, now: Now, step: Step): void {
+  #close(round: OfferRound, now: Now, step: Step): void {
     if (--round.open > 0) return
     const { page, replies, why, done } = round
     this.#openBytes -= round.sizeBytes

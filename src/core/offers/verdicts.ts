@@ -7,7 +7,7 @@ import { isNewer } from '../model/records/lww-record.ts'
 import { contextOf, digestOf, versionsOf } from '../model/records/merge.ts'
 import type { DottedRecord, LwwRecord, RegisterRecord, StoredRecord } from '../model/records/record.ts'
 import { isGone } from '../model/records/tombstone.ts'
-import type { Verdict } from '../protocol/offer-message.ts'
+import type { OfferVerdict } from '../protocol/offer-message.ts'
 import { digestOfTwo } from '../base/hash.ts'
 import { highestOf } from '../model/records/rank.ts'
 
@@ -83,8 +83,8 @@ export function mayResurrect(
 export type Fate = 'safe' | 'placed' | 'unplaced' | 'undecided' | 'diverged'
 
 /** The answer of one replica. */
-export interface Reply {
-  readonly verdict: Verdict
+export interface OfferReply {
+  readonly verdict: OfferVerdict
   /** True if the replica keeps records in memory, and the sender on a disk. */
   readonly isLessDurable: boolean
 }
@@ -95,7 +95,7 @@ export interface Reply {
  */
 export type RecordKind = 'ap' | 'register' | 'agreed'
 
-export function fateOf(replies: readonly Reply[], kind: RecordKind): Fate {
+export function fateOf(replies: readonly OfferReply[], kind: RecordKind): Fate {
   const isAgreedOn = kind === 'agreed'
   if (replies.some(({ verdict }) => verdict === 'conflict')) return 'diverged'
   if (replies.length === 0) return 'unplaced'
@@ -105,6 +105,6 @@ export function fateOf(replies: readonly Reply[], kind: RecordKind): Fate {
   }
   if (replies.every(({ verdict, isLessDurable }) => verdict === 'deleted' || (verdict === 'stored' && !isLessDurable)))
     return 'safe'
-  const lacks = ({ verdict }: Reply): boolean => verdict === 'refused' || (verdict === 'undecided' && !isAgreedOn)
+  const lacks = ({ verdict }: OfferReply): boolean => verdict === 'refused' || (verdict === 'undecided' && !isAgreedOn)
   return replies.every(lacks) ? 'unplaced' : 'placed'
 }

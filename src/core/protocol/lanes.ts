@@ -25,7 +25,7 @@ export const VALUE_BYTES = 16_384
 const LATE_MS = 3_000
 
 /** `abandoned`: the call has timed out, or was aborted. `ended`: it has got its result from other replicas. */
-export type Fate = 'awaited' | 'ended' | 'abandoned'
+export type CallState = 'awaited' | 'ended' | 'abandoned'
 
 /** What becomes of a frame that has waited. `later` moves it to the lane of copies. */
 export type Review = 'send' | 'later' | 'drop'
@@ -61,7 +61,7 @@ export function subjectsOf(request: Message): readonly (string | number)[] {
 /** Returns the review of a frame with these requests. It keeps none of their values. */
 export function reviewOfRequests(
   requests: readonly Message[],
-  fateOf: (id: number) => Fate,
+  callStateOf: (id: number) => CallState,
 ): (waitedMs: number) => Review {
   const calls: { readonly id: number; readonly count: number; readonly isWrite: boolean }[] = []
   for (const request of requests) {
@@ -74,9 +74,9 @@ export function reviewOfRequests(
     let makesCopy = false
     for (const { id, count, isWrite } of calls) {
       for (let index = 0; index < count; index++) {
-        const fate = fateOf(id + index)
-        if (fate === 'awaited') return 'send'
-        makesCopy ||= isWrite && fate === 'ended'
+        const state = callStateOf(id + index)
+        if (state === 'awaited') return 'send'
+        makesCopy ||= isWrite && state === 'ended'
       }
     }
     return makesCopy ? reviewByAge(waitedMs) : 'drop'

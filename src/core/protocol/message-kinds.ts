@@ -60,7 +60,7 @@ interface ForReplica extends OnLink {
 }
 
 /** The host splits it into single requests for the replica. */
-interface Batch extends OnLink {
+interface BatchKind extends OnLink {
   readonly receiver: 'batch'
 }
 
@@ -98,7 +98,7 @@ type HostKind =
   | 'unwatched'
 
 type Table = Readonly<Record<ToReplica['kind'], ForReplica>> &
-  Readonly<Record<BatchRequest['kind'], Batch>> &
+  Readonly<Record<BatchRequest['kind'], BatchKind>> &
   Readonly<Record<ToCoordinator['kind'], ForCoordinator>> &
   Readonly<Record<HostKind | 'layout-chosen', ForHost>>
 
@@ -113,7 +113,7 @@ function replica(
   return { receiver: 'replica', lane, whenLate, follows, restsOn, inOverload, afterException }
 }
 
-function batch(lane: LaneName, whenLate: WhenLate): Batch {
+function batch(lane: LaneName, whenLate: WhenLate): BatchKind {
   return { receiver: 'batch', lane, whenLate, follows: 'subject' }
 }
 

@@ -16,7 +16,7 @@ import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts
 import type { RecordWrite, RegisterState, StoredRecord } from '../model/records/record.ts'
 import type { SessionAnswer, SessionRequest } from '../model/hash-tree/session-message.ts'
 import type { Agree, Agreed, Collect } from './tombstone-message.ts'
-import type { Claim, CollectionMark, Offer, Offered, Yielded } from './offer-message.ts'
+import type { OrdererClaim, CollectionMark, Offer, Offered, Yielded } from './offer-message.ts'
 
 /** One run of a replica's process over one incarnation of its data. */
 export interface Boot {
@@ -640,7 +640,7 @@ export type Message =
   | Collect
   | Offer
   | Offered
-  | Claim
+  | OrdererClaim
   | Yielded
   | Announce
   | Announced

@@ -25,7 +25,7 @@ export type OfferSource = (typeof SOURCES)[number]
  */
 export const VERDICTS = ['stored', 'deleted', 'wanted', 'undecided', 'refused', 'conflict'] as const
 
-export type Verdict = (typeof VERDICTS)[number]
+export type OfferVerdict = (typeof VERDICTS)[number]
 
 /** How far the collection of a keyspace's tombstones has come (tombstones/collection-history.ts). Each number only rises. */
 export interface CollectionMark {
@@ -66,7 +66,7 @@ export interface Offered {
   /** True if the sender keeps its records on a disk. */
   readonly isDurable: boolean
   /** One verdict for each entry. */
-  readonly verdicts: readonly Verdict[]
+  readonly verdicts: readonly OfferVerdict[]
   /** The reason for a refusal; empty if there was none. */
   readonly why: string
 }
@@ -115,7 +115,7 @@ export interface SetAsideReport {
 }
 
 /** A replica that has started orders the updates of its keys again (offers/orderer-handover.ts). `id` is its run. */
-export interface Claim {
+export interface OrdererClaim {
   readonly kind: 'claim'
   readonly id: number
 }

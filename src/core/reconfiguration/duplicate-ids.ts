@@ -22,7 +22,7 @@ const SILENT_BEATS = 4
 const UNDECIDED_BEATS = 20
 
 /** An incoming connection that claims a replica's id. */
-interface Claim {
+interface IdClaimant {
   readonly replica: number
   readonly incarnation: number
   /** The last run that it announced; 0 if there is none. */
@@ -51,7 +51,7 @@ export type DuplicateVerdict = 'pass' | 'wait' | 'refuse'
 /** `Link` stands for a connection of the host, and is only compared. */
 export class DuplicateIds<Link> {
   readonly #beatMs: number
-  readonly #claims = new Map<Link, Claim>()
+  readonly #claims = new Map<Link, IdClaimant>()
   readonly #residents = new Map<number, AddressOwner>()
   /** Replicas whose id more than one process may use. */
   readonly #contested = new Set<number>()
@@ -158,7 +158,7 @@ export class DuplicateIds<Link> {
     })
   }
 
-  #preferOlder(claim: Claim): DuplicateVerdict {
+  #preferOlder(claim: IdClaimant): DuplicateVerdict {
     const resident = this.#residents.get(claim.replica)
     const hasElder = [...this.#claims.values()].some((other) => {
       if (resident !== undefined && isOther(other, resident)) return false
@@ -182,7 +182,7 @@ export class DuplicateIds<Link> {
 }
 
 /** Whether two connections belong to different processes or runs, as far as is known. */
-function differ(one: Claim, other: Claim): boolean {
+function differ(one: IdClaimant, other: IdClaimant): boolean {
   return one.incarnation !== other.incarnation || (one.run !== 0 && other.run !== 0 && one.run !== other.run)
 }
 
@@ -190,7 +190,7 @@ function differ(one: Claim, other: Claim): boolean {
  * Whether a connection belongs to another process than the one at the address. A run that is not known yet does not
  * count.
  */
-function isOther(claim: Claim, resident: AddressOwner): boolean {
+function isOther(claim: IdClaimant, resident: AddressOwner): boolean {
   if (claim.incarnation !== resident.incarnation) return true
   return claim.run !== 0 && resident.run !== 0 && !resident.runs.has(claim.run)
 }

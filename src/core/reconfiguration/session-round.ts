@@ -5,14 +5,14 @@
 import type { Refusal } from '../protocol/refusal.ts'
 
 /** Requested sessions, and the first session number that counts. */
-interface RequestedSessions {
+interface SessionsOfRound {
   readonly peers: readonly number[]
   readonly from: number
 }
 
 /** The part of anti-entropy that copying needs. */
 export interface CopySessions {
-  requestSessions(): RequestedSessions
+  requestSessions(): SessionsOfRound
   hasSessionsWith(peer: number): boolean
   /** By peer. */
   readonly lastSessions: ReadonlyMap<
@@ -30,7 +30,7 @@ type RequiredPeers = 'all' | 'reachable'
 class SessionRound {
   readonly #among: RequiredPeers
   readonly #antiEntropy: CopySessions
-  readonly #requested: RequestedSessions
+  readonly #requested: SessionsOfRound
   /** The hash of the known definitions at the start of the round. */
   readonly #known: number
 

@@ -33,7 +33,7 @@ import { intersects, quorumsOn, type ListQuorums, type Sessions } from './recove
 import type { OwedKeys } from '../model/membership/owed-writes.ts'
 
 /** Keys of one keyspace that share both their old and their new replicas. */
-interface Part {
+interface MovingRange {
   readonly definition: KeyspaceDefinition
   readonly before: ListQuorums
   readonly after: ListQuorums
@@ -65,7 +65,7 @@ export function movingKeysOf(definitions: readonly KeyspaceDefinition[], layout:
 const KNOWN_MAX = 8
 
 export class MovingKeys {
-  readonly #parts: readonly Part[]
+  readonly #parts: readonly MovingRange[]
   /** By member: the first replicas of the keys with siblings for which it becomes the first. */
   readonly #orderersBefore = new Map<number, MemberSet>()
   readonly #now: Roles
@@ -74,7 +74,7 @@ export class MovingKeys {
 
   constructor(definitions: Iterable<KeyspaceDefinition>, layout: ClusterLayout) {
     const { now, next = now, isForced = false } = layout
-    const parts = new Map<string, Part>()
+    const parts = new Map<string, MovingRange>()
     const [missed, rezoned] = [missedIn(layout), rezonedIn(layout)]
     for (const definition of definitions) {
       const [former, later] = [
@@ -182,12 +182,13 @@ export class MovingKeys {
   /** The share of the partitions that a member gains, of which one of the sources is an old replica; `undefined` if it gains none. */
   gainedFrom(member: number, sources: MemberSet): number | undefined {
     const gained = this.#partsOf(member).filter(({ before }) => !before.list.replicas.includes(member))
-    const sizeOf = (parts: readonly Part[]): number => parts.reduce((sum, { partitions }) => sum + partitions.length, 0)
+    const sizeOf = (parts: readonly MovingRange[]): number =>
+      parts.reduce((sum, { partitions }) => sum + partitions.length, 0)
     const covered = gained.filter(({ before }) => positionsOf(before.list, sources) !== 0)
     return gained.length === 0 ? undefined : sizeOf(covered) / sizeOf(gained)
   }
 
-  #partsOf(member: number): readonly Part[] {
+  #partsOf(member: number): readonly MovingRange[] {
     return this.#parts.filter(({ after }) => after.list.replicas.includes(member))
   }
 
@@ -240,7 +241,10 @@ function promisesAlone(member: number, { mode }: KeyspaceDefinition, { list, rea
 }
 
 /** A register also needs the promises of phase 1, unless all acceptors that are left end the rounds which may rely on them. */
-function intersectsOldQuorums({ definition, before, excused, solePromisers }: Part, members: MemberSet): boolean {
+function intersectsOldQuorums(
+  { definition, before, excused, solePromisers }: MovingRange,
+  members: MemberSet,
+): boolean {
   const { list, reads, writes } = before
   const positions = positionsOf(list, members | excused)
   const endsRounds =
@@ -249,7 +253,7 @@ function intersectsOldQuorums({ definition, before, excused, solePromisers }: Pa
   return [...writes, ...(needsPromises ? reads : [])].every((quorum) => intersects(quorum, positions, list))
 }
 
-function namesOf(parts: readonly Part[]): string {
+function namesOf(parts: readonly MovingRange[]): string {
   const names = [...new Set(parts.map(({ definition }) => definition.name))]
   return `${names.length === 1 ? 'keyspace' : 'keyspaces'} ${names.slice(0, NAMES_MAX).join(', ')}${names.length > NAMES_MAX ? ' and others' : ''}`
 }

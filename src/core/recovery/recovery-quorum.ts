@@ -41,14 +41,14 @@ export interface ListQuorums {
   readonly reads: readonly Quorum[]
 }
 
-interface Part extends ListQuorums {
+interface RecoveringRange extends ListQuorums {
   /** The position of this replica, as a set. Empty in the list from which keys move to it. */
   readonly self: number
 }
 
 /** The rules for one keyspace, which have to hold in every preference list that contains this replica. */
 export class RecoveryQuorum {
-  readonly #parts: readonly Part[]
+  readonly #parts: readonly RecoveringRange[]
 
   constructor(definition: KeyspaceDefinition, membership: Membership, self: number) {
     const lists = placementOf(definition, membership).distinct.filter(({ replicas }) => replicas.includes(self))

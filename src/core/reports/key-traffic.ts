@@ -16,7 +16,7 @@ export interface KeyCounts {
 
 const KEYS_MAX = 4_096
 
-export class KeyTraffic {
+export class KeyRequestCounts {
   readonly #recordsOf: (keyspace: number) => number
   readonly #keyspaces = new Map<number, Map<string, KeyCounts>>()
   #size = 0

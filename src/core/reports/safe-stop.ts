@@ -36,10 +36,10 @@ export interface Objection {
   readonly message: string
 }
 
-type Refusal = 'refusesReads' | 'refusesWrites' | 'refusesRegisters' | 'refusesElections'
+type RefusedCalls = 'refusesReads' | 'refusesWrites' | 'refusesRegisters' | 'refusesElections'
 
 /** Some members, of which a call needs enough. */
-interface Need {
+interface NeededMembers {
   readonly members: readonly number[]
   readonly isMet: (serving: MemberSet) => boolean
 }
@@ -122,7 +122,7 @@ function lostQuorums(definition: KeyspaceDefinition, facts: StopFacts): readonly
     const missed = missedFor(definition.mode === 'cp' ? 'refusesRegisters' : own, facts)
     return side === 'writes' && definition.sloppy === true && missed.length > 0 ? lists : lists.filter(has(missed))
   }
-  const needsOf = (side: 'reads' | 'writes'): readonly Need[] =>
+  const needsOf = (side: 'reads' | 'writes'): readonly NeededMembers[] =>
     listsFor(side).flatMap((list) =>
       quorumsOn(list, definition, layout)[side].map((quorum) => {
         const hasFallbacks = side === 'writes' && definition.sloppy === true && quorum.names !== true
@@ -133,7 +133,7 @@ function lostQuorums(definition: KeyspaceDefinition, facts: StopFacts): readonly
       }),
     )
   const [reads, writes] = [needsOf('reads'), needsOf('writes')]
-  const sides: readonly (readonly [string, Refusal, readonly Need[]])[] =
+  const sides: readonly (readonly [string, RefusedCalls, readonly NeededMembers[]])[] =
     definition.mode === 'cp'
       ? [['reads and writes', 'refusesRegisters', [...reads, ...writes]]]
       : [
@@ -169,7 +169,7 @@ function lostVoters(facts: StopFacts): readonly Objection[] {
   const { layout } = facts
   const missed = missedFor('refusesElections', facts)
   const elections = new Placement({ layout }, ({ voters }) => voterCount(voters.length), 'voters').distinct
-  const needs: readonly Need[] = [
+  const needs: readonly NeededMembers[] = [
     { members: votersOf(layout), isMet: (serving) => voterMajorityOfAll(layout).met(serving) },
     ...elections.map((list) => ({
       members: list.replicas,
@@ -184,10 +184,14 @@ function lostVoters(facts: StopFacts): readonly Objection[] {
 }
 
 /** `undefined` if the members that stay meet every need, and each of them reaches enough of the others. */
-function whyUnmet(needs: readonly Need[], refusal: Refusal, facts: StopFacts): readonly string[] | undefined {
+function whyUnmet(
+  needs: readonly NeededMembers[],
+  refusal: RefusedCalls,
+  facts: StopFacts,
+): readonly string[] | undefined {
   const serving = servingSet(refusal, facts)
   const unmet = needs.filter(({ isMet }) => !isMet(serving))
-  const membersOf = (some: readonly Need[]): number[] => [...new Set(some.flatMap(({ members }) => members))]
+  const membersOf = (some: readonly NeededMembers[]): number[] => [...new Set(some.flatMap(({ members }) => members))]
   if (unmet.length > 0) {
     const idle = membersOf(unmet).filter((member) => !isIn(serving, member))
     const isNeededAnyway = unmet.some(({ isMet }) => !isMet(~setOf(facts.stopping)))
@@ -219,11 +223,11 @@ function has(members: readonly number[]): (list: PreferenceList) => boolean {
 }
 
 /** The stopping members that may serve these requests now. The stop of one that refuses them takes nothing from a quorum. */
-function missedFor(refusal: Refusal, facts: StopFacts): readonly number[] {
+function missedFor(refusal: RefusedCalls, facts: StopFacts): readonly number[] {
   return facts.stopping.filter((member) => stateOf(member, facts)?.[refusal] !== true)
 }
 
-function servingSet(refusal: Refusal, facts: StopFacts): MemberSet {
+function servingSet(refusal: RefusedCalls, facts: StopFacts): MemberSet {
   return setOf(
     presentIn(facts.layout).filter((member) => {
       const state = stateOf(member, facts)

@@ -44,18 +44,18 @@ export interface Remembered extends StrictRead {
   askedAtMs: number
 }
 
-interface Waiter {
+interface WaitingRead {
   readonly call: BoundedCall
   readonly atMs: number
   readonly deadlineMs: number
 }
 
 /** The strict read of a key that is under way. */
-interface Flight extends StrictRead {
+interface SharedRead extends StrictRead {
   readonly deadlineMs: number
   /** The callers that it answers, and those that need a later one. */
-  readonly served: Set<Waiter>
-  readonly later: Set<Waiter>
+  readonly served: Set<WaitingRead>
+  readonly later: Set<WaitingRead>
   isOutdated: boolean
 }
 
@@ -92,7 +92,7 @@ export function isBounded(call: Call): call is BoundedCall {
 export class BoundedReads {
   wakeAtMs: number = Infinity
   readonly #host: BoundedReadsHost
-  readonly #flights = new Map<string, Flight>()
+  readonly #flights = new Map<string, SharedRead>()
 
   constructor(host: BoundedReadsHost) {
     this.#host = host
@@ -152,7 +152,7 @@ export class BoundedReads {
   }
 
   /** Returns whether the waiter has to be ended now. Otherwise sees to a tick at that time. */
-  #watch({ deadlineMs }: Waiter, flight: Flight, nowMs: number): boolean {
+  #watch({ deadlineMs }: WaitingRead, flight: SharedRead, nowMs: number): boolean {
     if (deadlineMs >= flight.deadlineMs) return false
     if (deadlineMs > nowMs) this.wakeAtMs = Math.min(this.wakeAtMs, deadlineMs)
     return deadlineMs <= nowMs
@@ -179,9 +179,9 @@ export class BoundedReads {
   }
 
   /** Reads the key as `call` asks, for the waiters that ask the same, and for as long as the most patient one waits. */
-  #begin(call: BoundedCall, waiters: readonly Waiter[], nowMs: number): void {
+  #begin(call: BoundedCall, waiters: readonly WaitingRead[], nowMs: number): void {
     const [fingerprint, level] = [this.#fingerprintOf(call), levelOf(call)]
-    const [served, later] = [new Set<Waiter>(), new Set<Waiter>()]
+    const [served, later] = [new Set<WaitingRead>(), new Set<WaitingRead>()]
     let deadlineMs = waiters.length === 0 ? nowMs + call.keyspace.timeoutMs : nowMs
     for (const waiter of waiters) {
       const isAlike = levelOf(waiter.call) === level && Object.is(this.#fingerprintOf(waiter.call), fingerprint)
@@ -196,7 +196,7 @@ export class BoundedReads {
     this.#host.begin(read, (result, now) => this.#ended(read, flight, ifStrict(result, read), now))
   }
 
-  #ended(at: KeyOfRead, flight: Flight, result: ReadResult | Error, now: Now): void {
+  #ended(at: KeyOfRead, flight: SharedRead, result: ReadResult | Error, now: Now): void {
     const { remembered, reply } = this.#host
     const { beganAtMs, fingerprint, level, served, later } = flight
     const { monoMs } = now
@@ -206,7 +206,7 @@ export class BoundedReads {
       remembered.set(at, { beganAtMs, fingerprint, level, result, expires, askedAtMs: beganAtMs })
     }
     // One that has come later may have time left, or may have come after the value has expired.
-    const isUnanswered = ({ atMs, deadlineMs }: Waiter): boolean =>
+    const isUnanswered = ({ atMs, deadlineMs }: WaitingRead): boolean =>
       result instanceof Error
         ? deadlineMs > Math.max(monoMs, flight.deadlineMs)
         : atMs > beganAtMs && hasExpired(result, now)
@@ -224,7 +224,7 @@ export class BoundedReads {
   }
 
   /** A session may have seen what no quorum has. Other callers do not wait for that, but must not fall behind it. */
-  #readForSession({ call, atMs, deadlineMs }: Waiter, nowMs: number): void {
+  #readForSession({ call, atMs, deadlineMs }: WaitingRead, nowMs: number): void {
     const { atLeast, exposedIn } = call as GetCall
     const read = { ...strictReadOf(call, deadlineMs - nowMs), atLeast, exposedIn }
     this.#host.begin(read, (result, { monoMs }) => {
@@ -308,7 +308,7 @@ function aged(result: ReadResult, staleMs: number, waitedMs: number): ReadResult
   return result.kind === 'get' ? { kind: 'get', record: result.record, receipt } : { ...result, receipt }
 }
 
-function timedOut({ call, atMs, deadlineMs }: Waiter): QuorateError {
+function timedOut({ call, atMs, deadlineMs }: WaitingRead): QuorateError {
   const why = `too few replicas answered within ${Math.round(deadlineMs - atMs)} ms`
   return new QuorateError('QUORATE_TIMEOUT', `get in ${call.keyspace.name}: ${why}`, { retry: 'safe' })
 }

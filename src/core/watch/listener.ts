@@ -38,7 +38,7 @@ export interface ListenPlan extends WatchedRange {
   readonly from?: readonly LogPosition[] | undefined
 }
 
-interface Member {
+interface ListenedMember {
   readonly replica: number
   run: number
   since: number
@@ -66,7 +66,7 @@ export class ChangeListener {
   readonly id: number
   readonly tag: unknown
   plan: ListenPlan
-  members: readonly Member[] = []
+  members: readonly ListenedMember[] = []
   #quorum: CoverQuorum
   #openedAtMs: number
   #hasBegun = false
@@ -117,7 +117,7 @@ export class ChangeListener {
   }
 
   /** Whether the listener may use this replica's unconfirmed data, and has no quorum without such data. */
-  needsWaiver(member: Member, usable: (replica: number) => boolean): boolean {
+  needsWaiver(member: ListenedMember, usable: (replica: number) => boolean): boolean {
     if (member.isUnconfirmed !== true || this.#quorum.isStrict) return false
     return !this.#quorum.met(this.#setOf(({ replica, isUnconfirmed }) => isUnconfirmed !== true && usable(replica)))
   }
@@ -127,7 +127,7 @@ export class ChangeListener {
     return this.#hasBegun || this.isRenewed ? Infinity : this.#openedAtMs + this.plan.keyspace.timeoutMs
   }
 
-  request(member: Member): WatchRequest {
+  request(member: ListenedMember): WatchRequest {
     const { keyspace, prefix, isKey } = this.plan
     const { run, since, isHeard: waits } = member
     return { kind: 'watch', id: this.id, round: 0, keyspace: keyspace.fingerprint, prefix, isKey, run, since, waits }
@@ -142,7 +142,7 @@ export class ChangeListener {
 
   /** A replica has answered. Late and repeated answers change nothing, unless they continue what is known. */
   heard(
-    member: Member,
+    member: ListenedMember,
     answer: Watched,
     around: { readonly nowMs: number; readonly usable: (replica: number) => boolean },
   ): AnswerOutcome {
@@ -189,7 +189,7 @@ export class ChangeListener {
     )
   }
 
-  #setOf(isIncluded: (member: Member) => boolean): MemberSet {
+  #setOf(isIncluded: (member: ListenedMember) => boolean): MemberSet {
     return setOf(this.members.filter(isIncluded).map(({ replica }) => replica))
   }
 }

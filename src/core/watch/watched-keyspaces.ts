@@ -67,7 +67,7 @@ interface WatchedKeyspace {
   askedAtMs: number
 }
 
-interface Found {
+interface FoundChanges {
   readonly changes: readonly KeyChange[]
   readonly position: number
   /** Whether the next key has to wait for the disk. It must not be sent then: a scan takes a short list to be complete. */
@@ -88,7 +88,7 @@ export class WatchedKeyspaces {
   /** By name. */
   readonly #held = new Map<string, Held>()
   /** By name: the requests whose answers wait for reads of the disk, with their changes so far. */
-  readonly #gathering = new Map<string, { readonly asked: Asked; readonly found: Found }>()
+  readonly #gathering = new Map<string, { readonly asked: Asked; readonly found: FoundChanges }>()
   /** Up to here the log was compared with the requests that were held then. */
   #checkedUpTo = 0
   #nextAtMs = 0
@@ -189,7 +189,7 @@ export class WatchedKeyspaces {
     step.wakeAt = Math.min(step.wakeAt, this.wakeAtMs)
   }
 
-  #answerOrGather(asked: Asked, found: Found, now: Now, step: Step): void {
+  #answerOrGather(asked: Asked, found: FoundChanges, now: Now, step: Step): void {
     if (found.isPartial !== true) return this.#answer(asked, found, step)
     this.#gathering.set(asked.name, { asked, found })
     step.wakeAt = Math.min(step.wakeAt, now.monoMs)
@@ -214,7 +214,7 @@ export class WatchedKeyspaces {
     this.#checkedUpTo = log.last
     let workMs = this.#index.hasPrefixes ? Math.min(log.last - checkedUpTo, this.#lagMax) * PACE_MS_PER_ENTRY : 0
     /** Many watchers ask for the same range. */
-    const known = new Map<string, Found>()
+    const known = new Map<string, FoundChanges>()
     const keys = new Set<string>()
     for (const held of new Set([...this.#index.takeChanged(log, checkedUpTo), ...this.#behind])) {
       const { request, range } = held
@@ -260,10 +260,10 @@ export class WatchedKeyspaces {
   }
 
   /** Adds the changes since a position to the `earlier` ones. A key that has changed again keeps only its later version. */
-  #changesIn(range: KeyRange, since: number, earlier: readonly KeyChange[] = [], readsMin = 0): Found {
+  #changesIn(range: KeyRange, since: number, earlier: readonly KeyChange[] = [], readsMin = 0): FoundChanges {
     const { versionOf, mustWait, isOwn, log } = this.#config
     const changes = new Map(earlier.map((change) => [change.key, change]))
-    let end: Omit<Found, 'changes'> | undefined
+    let end: Omit<FoundChanges, 'changes'> | undefined
     log.each(since, range, (key, at) => {
       if (isOwn(range.keyspace, key)) return true
       if (readsMin-- <= 0 && mustWait(range.keyspace, key)) end = { position: at - 1, isPartial: true }
@@ -280,7 +280,7 @@ export class WatchedKeyspaces {
 
   #answer(
     { request, from }: Pick<Held, 'request' | 'from'>,
-    found: Found & Partial<Pick<Watched, 'isGap' | 'round'>>,
+    found: FoundChanges & Partial<Pick<Watched, 'isGap' | 'round'>>,
     step: Step,
   ): void {
     const { id, since } = request

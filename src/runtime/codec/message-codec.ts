@@ -61,7 +61,7 @@ import {
   writeReadAnswers,
 } from './batch-codec.ts'
 import type {
-  Claim,
+  OrdererClaim,
   Offer,
   Offered,
   SetAsideReport,
@@ -253,7 +253,7 @@ export type RequestMessage =
   | Agree
   | Collect
   | Offer
-  | Claim
+  | OrdererClaim
   | SetAsideRequest
   | ReportRequest
   | SampleRequest

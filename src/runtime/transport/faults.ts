@@ -61,20 +61,20 @@ export class LinkFaults {
 /** The poll interval for delayed frames, so that they do not wait out the delay of a cleared rule. */
 const POLL_MS = 50
 
-type Write = (frame: Uint8Array) => void
+type FrameSink = (frame: Uint8Array) => void
 
 /** The send side of one link, with the faults applied. The caller closes it with the link. */
 export class FaultyOutlet {
   readonly #faults: LinkFaults
   readonly #from: string
-  readonly #write: Write
-  readonly #held: { readonly frame: Uint8Array; readonly sentAt: number; readonly write: Write }[] = []
+  readonly #write: FrameSink
+  readonly #held: { readonly frame: Uint8Array; readonly sentAt: number; readonly write: FrameSink }[] = []
   #heldBytes = 0
   #timer: NodeJS.Timeout | undefined
   /** The peer's id. No rule applies until it is known. */
   to: string | undefined
 
-  constructor(options: { readonly faults: LinkFaults; readonly from: string; readonly write: Write }) {
+  constructor(options: { readonly faults: LinkFaults; readonly from: string; readonly write: FrameSink }) {
     this.#faults = options.faults
     this.#from = options.from
     this.#write = options.write
@@ -96,7 +96,7 @@ export class FaultyOutlet {
     return !this.isCut && this.#faults.delayMs({ from: this.#from, to: this.to }) === 0
   }
 
-  send(frame: Uint8Array, write: Write = this.#write): void {
+  send(frame: Uint8Array, write: FrameSink = this.#write): void {
     if (this.isClear) return write(frame)
     this.#held.push({ frame, sentAt: performance.now(), write })
     this.#heldBytes += frame.length

@@ -19,7 +19,7 @@ interface Fatal {
   readonly fatal: string
 }
 
-interface Reply {
+interface ChildAnswer {
   readonly number: number
   readonly answer?: unknown
   readonly error?: string
@@ -75,7 +75,7 @@ export class Child {
     const file = new URL(`${module}${isSource ? '.ts' : '.js'}`, beside)
     this.#process = fork(fileURLToPath(file), { execArgv, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     running.add(this)
-    this.#process.on('message', (message: Reply | Fatal) => {
+    this.#process.on('message', (message: ChildAnswer | Fatal) => {
       if ('fatal' in message) this.#failed(message.fatal)
       else this.#replied(message)
     })
@@ -124,7 +124,7 @@ export class Child {
     clearTimeout(impatience)
   }
 
-  #replied({ number, answer, error }: Reply): void {
+  #replied({ number, answer, error }: ChildAnswer): void {
     const waiting = this.#waiting.get(number)
     this.#waiting.delete(number)
     if (error === undefined) waiting?.resolve(answer)
@@ -152,7 +152,7 @@ export function reportFailure(error: Error): void {
 /** The child's side: answers until the parent is gone, then cleans up and ends. */
 export function answerQuestions(answer: (ask: unknown) => Promise<unknown>, close?: () => Promise<void>): void {
   // The callback takes the error of a reply to a parent that has gone meanwhile.
-  const reply = (message: Reply): void => void process.send?.(message, () => {})
+  const reply = (message: ChildAnswer): void => void process.send?.(message, () => {})
   process.on('message', (message) => {
     const { number, ask } = message as Question
     answer(ask).then(

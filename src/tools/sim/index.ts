@@ -82,7 +82,7 @@ export type {
 /** @hidden */
 export type { ClusterLayout, Member, Roles } from '../../core/model/membership/layout.ts'
 /** @hidden */
-export type { Claim, Debt, FleetState } from '../../core/model/membership/fleet-state.ts'
+export type { ClusterClaim as Claim, Debt, FleetState } from '../../core/model/membership/fleet-state.ts'
 /** @hidden */
 export type { Membership } from '../../core/model/membership/membership.ts'
 export type { QuorumShare, QuorumStrategy } from '../../core/model/options/quorum-options.ts'

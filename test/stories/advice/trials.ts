@@ -5,7 +5,7 @@ import { PROFILES } from '../../../src/tools/bench/matrix/profiles.ts'
 import { play, type Cell } from '../../../src/tools/bench/matrix/run.ts'
 import type { Setting } from '../../../src/tools/bench/matrix/settings.ts'
 import { SITUATIONS } from '../../../src/tools/bench/matrix/situations.ts'
-import { Tally, type CellResult } from '../../../src/tools/bench/matrix/tally.ts'
+import { CellTotals, type CellResult } from '../../../src/tools/bench/matrix/tally.ts'
 import { WORKLOADS, type Workload } from '../../../src/tools/bench/matrix/workloads.ts'
 import { runVirtual } from '../../../src/tools/virtual/world.ts'
 
@@ -112,7 +112,7 @@ function run(
       }
       return { ...opened, newCaller }
     })
-    const tally = new Tally(cell, { firstSeed: seed, victims })
+    const tally = new CellTotals(cell, { firstSeed: seed, victims })
     tally.add(seed, await play(cell, { ...lab, stations }, seed))
     return { result: tally.result(), advice: await advice }
   })

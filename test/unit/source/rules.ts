@@ -114,6 +114,26 @@ function checkHead(file: SourceFile, report: Report): void {
   if (!/^(?:#!.*\n)?\/\*\*/.test(file.text)) report(1, 'opens without a head comment')
 }
 
+/** A type that a file of the core exports has a name that no other type of the core has. */
+function namesakesIn(files: readonly SourceFile[]): Finding[] {
+  const declared = files
+    .filter((file) => file.path.startsWith('core/'))
+    .flatMap((file) => {
+      const code = codeOf(file.text)
+      return [...code.matchAll(/^(export )?(?:abstract )?(?:class|interface|type) (\w+)/gm)].map((match) => {
+        return { path: file.path, line: lineAt(code, match.index), name: match[2], isExported: match[1] !== undefined }
+      })
+    })
+  const owners = new Map(declared.filter(({ isExported }) => isExported).map((type) => [type.name, type.path]))
+  return declared
+    .filter((type) => (owners.get(type.name) ?? type.path) !== type.path)
+    .map((type) => ({
+      path: type.path,
+      line: type.line,
+      problem: `${type.name} is a type of ${owners.get(type.name)}`,
+    }))
+}
+
 /** Everything in `files` that breaks a rule. */
 export function findings(files: readonly SourceFile[]): Finding[] {
   const found: Finding[] = []
@@ -121,5 +141,5 @@ export function findings(files: readonly SourceFile[]): Finding[] {
     const report: Report = (line, problem) => found.push({ path: file.path, line, problem })
     for (const check of [checkDirection, checkWords, checkSize, checkShape, checkHead]) check(file, report)
   }
-  return found
+  return [...found, ...namesakesIn(files)]
 }

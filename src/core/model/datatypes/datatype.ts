@@ -77,12 +77,12 @@ function partsOf(change: Change): readonly Uint8Array[] {
   return 'name' in change ? [change.name, ...('content' in change ? [change.content] : [])] : []
 }
 
-interface Request {
+interface ChangeRequestParts {
   readonly change: Change
   readonly states: readonly Uint8Array[]
 }
 
-function decodeChange(bytes: Uint8Array): Request {
+function decodeChange(bytes: Uint8Array): ChangeRequestParts {
   const reader = new StateReader(bytes)
   const head = reader.uint8()
   const amount = reader.number()

@@ -82,7 +82,7 @@ export interface Ask {
 }
 
 /** A voter's refusal of a renewal. */
-interface Objection {
+interface RefusedRenewal {
   readonly term: number
   readonly atMs: number
   /** True once a quorum has granted a renewal that was sent afterwards. */
@@ -147,7 +147,7 @@ export class Candidate {
   /** Positions of voters that have voted in a higher term. */
   #votedForOthers = 0
   /** By position, for the present term. */
-  #objections: (Objection | undefined)[] = []
+  #objections: (RefusedRenewal | undefined)[] = []
   readonly #view = new LeaderView()
   /** The previous leader, as the voters reported it. */
   #previousLeader: Leader | undefined

@@ -33,7 +33,7 @@ export interface AddressesConfig {
   readonly mayReplace: (advertised: string, configured: string) => boolean
 }
 
-interface Route {
+interface KnownAddress {
   readonly configured: string
   /** The address of the last attempt. */
   dialed: string
@@ -46,7 +46,7 @@ export class Addresses<Link extends object> {
   readonly #config: AddressesConfig
   #self: string | undefined
   readonly #known = new Map<string, AdvertisedAddress>()
-  readonly #routes = new Map<string, Route>()
+  readonly #routes = new Map<string, KnownAddress>()
   /** Increases with every change. */
   #changes = 0
   /** The value of `#changes` that each link's peer has been sent. */
@@ -132,7 +132,7 @@ export class Addresses<Link extends object> {
   /** The address to dial now, for a replica that is configured. Each call counts as an attempt that fails, unless `reached` follows. */
   next(id: string): string {
     const candidates = this.#candidates(id)
-    const route = this.#routes.get(id) as Route
+    const route = this.#routes.get(id) as KnownAddress
     route.dialed = candidates[route.attempts++ % candidates.length] as string
     return route.dialed
   }

@@ -16,7 +16,7 @@ export interface FleetState {
   /** Set once the fleet has gone from three or more holders to fewer. */
   readonly hasShrunk?: true
   /** Set while the cluster meets another one of its name (fleet/rivals.ts). */
-  readonly claim?: Claim
+  readonly claim?: ClusterClaim
   /** The bootstrap numbers of the clusters that have to give way to this one. */
   readonly beaten?: readonly number[]
   /** Voters vote only in higher terms. */
@@ -42,7 +42,7 @@ export interface Debt {
 }
 
 /** What a cluster was when it met another one. */
-export interface Claim {
+export interface ClusterClaim {
   /** Whether it has a keyspace, or has granted a lock. */
   readonly isWritten: boolean
   /** Whether it had run for longer than a split start lasts. */

@@ -21,7 +21,7 @@ import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit, zonesIn } from '../quorum/quorum-text.ts'
 import { copiesMax, USUAL_COPIES, whyNoMoreCopies, withUsualMembers } from '../options/quorum-options.ts'
 
-type Cluster = Pick<Membership, 'layout' | 'members'>
+type MembersAndLayout = Pick<Membership, 'layout' | 'members'>
 
 /**
  * Throws:
@@ -32,7 +32,7 @@ type Cluster = Pick<Membership, 'layout' | 'members'>
  */
 export function proveQuorums(
   { definition, strategy }: Pick<ResolvedKeyspace, 'definition' | 'strategy'>,
-  cluster: Cluster,
+  cluster: MembersAndLayout,
 ): void {
   const membership = settledIn(cluster.layout, cluster.layout.now)
   checkQuorums(definition, membership)
@@ -67,7 +67,7 @@ function phasesError({ read, write }: Disjoint): QuorateError {
 }
 
 /** The first half of `proveQuorums`: every key's replicas can form the quorums. Throws `QUORATE_INVALID_OPTION`. */
-function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: Cluster): void {
+function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: MembersAndLayout): void {
   const { now, next } = cluster
   const expressions = [definition.read, definition.write].filter((text) => !isLevel(text))
   if (expressions.length === 0) return
@@ -88,7 +88,7 @@ function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: Clust
  * `checkQuorums` for a new keyspace, which also needs as many members as it has copies, beyond the usual three. One with a
  * leader is on all voters whatever its `n`. A fleet may not have grown to its size yet.
  */
-export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluster, isFleet = false): void {
+export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: MembersAndLayout, isFleet = false): void {
   const { n, leader } = definition
   if (leader !== true && n > copiesMax(withUsualMembers(cluster, isFleet ? n : undefined))) {
     throw invalid(`n is ${n}, and ${whyNoMoreCopies(cluster, cluster.layout.now.holders.length)}`)
@@ -97,7 +97,7 @@ export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Cluste
 }
 
 /** As `checkQuorums`, unless a fleet still awaits the members that the quorums name. */
-export function checkOrAwait(definition: KeyspaceDefinition, cluster: Cluster, isFleet = false): void {
+export function checkOrAwait(definition: KeyspaceDefinition, cluster: MembersAndLayout, isFleet = false): void {
   if (!isFleet || !awaitsMembers(definition, cluster.layout)) checkQuorums(definition, cluster)
 }
 
@@ -144,7 +144,7 @@ export function fitsList(text: string, layout: Layout): boolean {
 export function pairsOn(
   list: PreferenceList,
   definition: KeyspaceDefinition,
-  cluster: Cluster | ClusterLayout,
+  cluster: MembersAndLayout | ClusterLayout,
 ): readonly QuorumPair[] {
   const { length } = list.replicas
   return quorumPairs(withCopies(definition, length)).map((pair) =>
@@ -192,7 +192,7 @@ function holdsOn({ read, write }: QuorumPair, layout: Layout): boolean {
 }
 
 /** The ids and zones of a list, as the coordinator in `zone` sees it. */
-export function layoutOf(list: PreferenceList, cluster: Cluster | ClusterLayout, zone: string): Layout {
+export function layoutOf(list: PreferenceList, cluster: MembersAndLayout | ClusterLayout, zone: string): Layout {
   const layout = 'layout' in cluster ? cluster.layout : cluster
   // During a move, a name stands for its holder in the old list and for the successor in the new one.
   const { holders } = layout.next ?? layout.now
@@ -206,7 +206,7 @@ export function layoutOf(list: PreferenceList, cluster: Cluster | ClusterLayout,
  * One preference list of each kind. Unless replicas are named, lists with the same spread over the zones are of one
  * kind.
  */
-function layoutsOf(definition: KeyspaceDefinition, membership: Cluster, named = false): readonly Layout[] {
+function layoutsOf(definition: KeyspaceDefinition, membership: MembersAndLayout, named = false): readonly Layout[] {
   const { read, write } = definition
   const layouts = placementOf(definition, membership).distinct.map((list) => layoutOf(list, membership, ''))
   if (named || namesReplicas(read) || namesReplicas(write)) return layouts

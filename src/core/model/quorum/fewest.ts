@@ -60,7 +60,7 @@ function leafCost(node: MaskNode, { free, usable }: Stock, price: number): numbe
   return (node.members & usable) === 0 ? Infinity : price
 }
 
-interface Shared {
+interface SharedNodes {
   readonly uses: ReadonlyMap<number, number>
   readonly bits: readonly number[]
 }
@@ -76,7 +76,7 @@ class SharedSearch {
   #best = Infinity
   #work = 0
 
-  constructor(node: MaskNode, { uses, bits }: Shared) {
+  constructor(node: MaskNode, { uses, bits }: SharedNodes) {
     this.#node = node
     this.#uses = uses
     this.#bits = bits

@@ -14,7 +14,7 @@ import { comparedSections, comparisonsOf } from './comparison.ts'
 import { play, realSleep, type Cell, type Observed } from './run.ts'
 import { select, type Selection } from './selection.ts'
 import { callOf } from './settings.ts'
-import { Tally, type CellResult } from './tally.ts'
+import { CellTotals, type CellResult } from './tally.ts'
 
 const PREFIX = 'quorate-bench-'
 const SETTLE_MS = 500
@@ -73,7 +73,7 @@ async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<
     progress.log('warming up')
     await playOwn({ ...first, workload: warming }, visit, { seed, durationMs, keyspace })
     for (const [at, cell] of cells.entries()) {
-      const tally = new Tally(cell, { firstSeed: seed })
+      const tally = new CellTotals(cell, { firstSeed: seed })
       for (let run = 0; run < runs; run++) {
         progress.log(`${at * runs + run + 1} of ${cells.length * runs}, ${callOf(cell.setting)}`)
         tally.add(seed + run, await playOwn(cell, visit, { seed: seed + run, durationMs, keyspace }))

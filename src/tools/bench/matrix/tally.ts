@@ -130,7 +130,7 @@ const SHARES = Array.from({ length: 49 }, (_, step) => 1 - 10 ** (-step / 14))
 /** Runs whose histories are searched for an order; until one has none. */
 const SEARCHED = 8
 
-export class Tally {
+export class CellTotals {
   readonly #cell: Cell
   readonly #firstSeed: number
   readonly #victims: readonly string[]

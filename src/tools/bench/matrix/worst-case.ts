@@ -5,7 +5,7 @@ import { isExpression } from '../../../core/model/quorum/quorum-text.ts'
 import type { Cell, Observed } from './run.ts'
 import { membersOf, optionsOf } from './settings.ts'
 import { victimsOf } from './situations.ts'
-import { Tally, type CellResult } from './tally.ts'
+import { CellTotals, type CellResult } from './tally.ts'
 
 export function victimsIn({ setting, profile, situation }: Cell): (readonly string[])[] {
   const members = membersOf(setting, profile.zones)
@@ -27,10 +27,10 @@ export async function worstCase(
   { firstSeed, runs, signal }: Runs,
   play: (seed: number, victims: readonly string[]) => Promise<Observed>,
 ): Promise<CellResult> {
-  const tallies = new Set<Tally>()
+  const tallies = new Set<CellTotals>()
   try {
     for (const victims of victimsIn(cell)) {
-      const tally = new Tally(cell, { firstSeed, victims })
+      const tally = new CellTotals(cell, { firstSeed, victims })
       for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
         signal?.throwIfAborted()
         tally.add(seed, await play(seed, victims))

@@ -18,7 +18,7 @@ interface Session {
 }
 
 /** A write with all its attempts. */
-interface Write {
+interface RetriedWrite {
   readonly key: string
   readonly value: string
   readonly isDelete: boolean
@@ -94,7 +94,7 @@ export class Client extends ClientBase {
     return this.parts.usesMap === true
   }
 
-  #replace({ key, isDelete, follows }: Pick<Write, 'key' | 'isDelete' | 'follows'>): void {
+  #replace({ key, isDelete, follows }: Pick<RetriedWrite, 'key' | 'isDelete' | 'follows'>): void {
     const how = this.#callSetting(undefined, this.parts.plan.writeLevels)
     if (how === undefined) return
     this.#caller.replace({ how, key, value: this.#newValue(isDelete), isDelete, follows }, ({ seen }) => {
@@ -107,7 +107,7 @@ export class Client extends ClientBase {
     return `${isDelete ? 'd' : 'v'}${this.parts.process}.${++this.#writes}`
   }
 
-  #write({ key, isDelete, follows }: Pick<Write, 'key' | 'isDelete' | 'follows'>): void {
+  #write({ key, isDelete, follows }: Pick<RetriedWrite, 'key' | 'isDelete' | 'follows'>): void {
     if (this.#usesMap) return this.#replace({ key, isDelete, follows })
     const { plan } = this.parts
     const session = this.#session
@@ -128,7 +128,7 @@ export class Client extends ClientBase {
     })
   }
 
-  #attempt(write: Write): void {
+  #attempt(write: RetriedWrite): void {
     const how = this.#callSetting(write.session, this.parts.plan.writeLevels)
     if (how === undefined) return
     const { key, value, isDelete, follows, operation } = write
@@ -137,7 +137,7 @@ export class Client extends ClientBase {
     })
   }
 
-  #afterWrite(write: Write, { kind, seen, operation }: PutOutcome): void {
+  #afterWrite(write: RetriedWrite, { kind, seen, operation }: PutOutcome): void {
     const { simulator } = this.parts.around
     const { plan, isOver } = this.parts
     if (seen !== undefined) this.#see(write.session, write.key, seen)

@@ -1,7 +1,7 @@
 /** Builds the inputs of the fleet's rules from short descriptions. A text such as `'a b c'` lists members by id. */
 import { FleetSteward, type Presence } from '../../../../src/core/fleet/fleet-steward.ts'
 import type { ReplicaView } from '../../../../src/core/fleet/replica-view.ts'
-import type { FoundCluster, Probe, Sighting } from '../../../../src/core/fleet/sighting.ts'
+import type { FoundCluster, ProbedAddress, Sighting } from '../../../../src/core/fleet/sighting.ts'
 import type { Slot } from '../../../../src/core/fleet/folder-state.ts'
 import type { FleetState } from '../../../../src/core/model/membership/fleet-state.ts'
 import { presentIn, type ClusterLayout, type Member } from '../../../../src/core/model/membership/layout.ts'
@@ -169,7 +169,7 @@ export function clusterOf(given: Seen, found: Partial<FoundCluster> = {}): Found
   }
 }
 
-export function probeOf(answer: Probe['answer'], given: Partial<Probe> = {}): Probe {
+export function probeOf(answer: ProbedAddress['answer'], given: Partial<ProbedAddress> = {}): ProbedAddress {
   return { url: 'ws://x', answer, sinceMs: 0, hasAnswered: false, isExpected: true, isListed: true, ...given }
 }
 

@@ -1,25 +1,25 @@
 /** Clusters of one name that meet. */
 import { expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
-import type { Claim, FleetState } from '../../../../src/core/model/membership/fleet-state.ts'
+import type { ClusterClaim, FleetState } from '../../../../src/core/model/membership/fleet-state.ts'
 import { afterMeeting } from '../../../../src/core/fleet/rivals.ts'
 
-const CLAIM: Claim = { isWritten: true, isEstablished: false, members: 1, term: 7 }
+const CLAIM: ClusterClaim = { isWritten: true, isEstablished: false, members: 1, term: 7 }
 
 /** Lets the live clusters take steps in a drawn order, each on the others' states, and returns the final ones. */
-function meet(claims: readonly Claim[], random: Random, dead: readonly number[] = []): readonly FleetState[] {
+function meet(claims: readonly ClusterClaim[], random: Random, dead: readonly number[] = []): readonly FleetState[] {
   const clusters: { bootstrapNumber: number; fleet: FleetState }[] = claims.map((claim, at) => {
     return { bootstrapNumber: 100 - at, fleet: { createdAt: at, ...(dead.includes(at) && { claim }) } }
   })
   for (let turn = 0; turn < 200; turn++) {
     const at = random.below(clusters.length)
     const own = clusters[at] as (typeof clusters)[number]
-    if (!dead.includes(at)) own.fleet = afterMeeting(own, clusters.toSpliced(at, 1), claims[at] as Claim)
+    if (!dead.includes(at)) own.fleet = afterMeeting(own, clusters.toSpliced(at, 1), claims[at] as ClusterClaim)
   }
   return clusters.map(({ fleet }) => fleet)
 }
 
-test.for<[string, Partial<Claim>, Partial<Claim>, number]>([
+test.for<[string, Partial<ClusterClaim>, Partial<ClusterClaim>, number]>([
   ['data beats age and size', { isWritten: false, isEstablished: true, members: 5 }, {}, 1],
   ['an established cluster beats a larger one', { members: 5 }, { isEstablished: true }, 1],
   ['of two young ones, the larger', {}, { members: 2 }, 1],

@@ -1,6 +1,11 @@
 /** The evidence on which a process creates a cluster. */
 import { expect, test } from 'vitest'
-import { whyNotCreate, type CreationRules, type Probe, type Sighting } from '../../../../src/core/fleet/sighting.ts'
+import {
+  whyNotCreate,
+  type CreationRules,
+  type ProbedAddress,
+  type Sighting,
+} from '../../../../src/core/fleet/sighting.ts'
 
 const RULES: CreationRules = {
   heartbeatMs: 1_000,
@@ -12,7 +17,7 @@ const RULES: CreationRules = {
   mayListChange: false,
 }
 
-function sightingOf(answers: readonly Probe['answer'][], isExpected: boolean): Sighting {
+function sightingOf(answers: readonly ProbedAddress['answer'][], isExpected: boolean): Sighting {
   const probes = answers.map((answer, at) => {
     return { url: `ws://10.0.0.${at + 2}:7101`, answer, isExpected, isListed: true, sinceMs: 0, hasAnswered: false }
   })
@@ -32,7 +37,7 @@ function createsAtSecond(sighting: Sighting, rules: Partial<CreationRules> = {})
   })
 }
 
-test.for<[string, readonly Probe['answer'][], number | undefined]>([
+test.for<[string, readonly ProbedAddress['answer'][], number | undefined]>([
   ['DNS', [], 3],
   ['DNS', ['searcher', 'searcher'], 3],
   ['DNS', ['searcher', 'closed'], 60],

@@ -11,7 +11,7 @@ import {
   mayResurrect,
   type Fate,
   type RecordKind,
-  type Reply,
+  type OfferReply,
 } from '../../../../src/core/offers/verdicts.ts'
 import { holds } from '../../../support/property.ts'
 
@@ -102,7 +102,7 @@ test.for<[string, RecordKind, Fate]>([
   ['refused refused', 'agreed', 'unplaced'],
 ])('the answers "%s" about a record of kind %s: it is %s', ([answers, kind, fate]) => {
   const replies = (answers.match(/\S+/g) ?? []).map((answer) => ({
-    verdict: answer.replace('*', '') as Reply['verdict'],
+    verdict: answer.replace('*', '') as OfferReply['verdict'],
     isLessDurable: answer.endsWith('*'),
   }))
   expect(fateOf(replies, kind)).toBe(fate)

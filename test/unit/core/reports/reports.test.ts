@@ -7,7 +7,7 @@ import {
   type KeyspaceDefinition,
 } from '../../../../src/core/model/options/keyspace-definition.ts'
 import type { ReplicaState } from '../../../../src/core/protocol/report-message.ts'
-import { KeyTraffic } from '../../../../src/core/reports/key-traffic.ts'
+import { KeyRequestCounts } from '../../../../src/core/reports/key-traffic.ts'
 import { missingCopies } from '../../../../src/core/reports/missing-copies.ts'
 import { moveStatusOf } from '../../../../src/core/reports/move-status.ts'
 import { RecordTally } from '../../../../src/core/reports/record-tally.ts'
@@ -121,7 +121,7 @@ test('a change of n: names the keyspace, and goes through its steps', () => {
 })
 
 test('requests for 50,000 keys: keep the table small, and the count of a busy key exact', () => {
-  const traffic = new KeyTraffic((named) => named)
+  const traffic = new KeyRequestCounts((named) => named)
   for (let at = 0; at < 50_000; at++) {
     traffic.add(1, `once ${at}`, false)
     if (at % 100 === 0) traffic.add(2, 'busy', true)

@@ -5,7 +5,7 @@ import type { OfferResult } from './offer-sender.ts'
 export const URGENT_PAUSE_BEATS = 16
 const PAUSE_BEATS_MAX = 600
 
-export class Tally {
+export class OfferCounts {
   safe = 0
   placed = 0
   unplaced = 0
@@ -16,12 +16,12 @@ export class Tally {
   /** One reason why a receipt is missing. */
   why = ''
 
-  static sum(tallies: readonly Tally[]): Tally {
-    const sum = new Tally()
-    for (const tally of tallies) {
+  static sum(all: readonly OfferCounts[]): OfferCounts {
+    const sum = new OfferCounts()
+    for (const counts of all) {
       for (const count of ['safe', 'placed', 'unplaced', 'undecided', 'diverged', 'damaged'] as const)
-        sum[count] += tally[count]
-      sum.why ||= tally.why
+        sum[count] += counts[count]
+      sum.why ||= counts.why
     }
     return sum
   }
