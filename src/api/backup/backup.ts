@@ -1,5 +1,5 @@
 /** Reads the records of a keyspace for a backup, tombstones included, and merges them back into a cluster. */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import { isSameBallot, NO_BALLOT } from '../../core/base/ballot.ts'
 import { compareKeys } from '../../core/base/key-order.ts'
 import type { CollectionsResult } from '../../core/ap/collection-survey.ts'

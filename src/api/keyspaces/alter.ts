@@ -1,5 +1,5 @@
 /** Changes the options of a keyspace while it is in use: runs the steps in order, and copies the keys between them. */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import type { AlterResult } from '../../core/registry/alter.ts'

@@ -4,7 +4,7 @@
  * They are classes instead of literals. Calls that begin together are all alive at the next garbage collection, and V8
  * then pretenures such literals. Each keeps its young result alive, and a get can take three times as long.
  */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { PutResult } from '../../core/ap/put-plan.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import type { Repair } from '../../core/model/options/options.ts'

@@ -6,7 +6,7 @@
 import { invalid, type QuorateError } from '../../core/base/errors.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import { parseOperationName, type OperationId } from '../../core/requests/operation-name.ts'
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
 import { checkRepair } from '../../core/model/options/options.ts'
 import { ownFunction } from '../calls/call-errors.ts'

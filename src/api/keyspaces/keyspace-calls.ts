@@ -1,5 +1,5 @@
 /** Calls that AP and CP keyspaces share. */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
 import type { ResolvedCore } from '../../core/model/options/options.ts'
 import type { ScanCall } from '../../core/requests/coordinator-calls.ts'

@@ -1,5 +1,5 @@
 /** Reads single keys of a scan's page again, where the page alone would promise less than a `get`. */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
 import { QuorateError, restated } from '../../core/base/errors.ts'
 import { compareKeys } from '../../core/base/key-order.ts'

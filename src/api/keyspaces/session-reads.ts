@@ -2,7 +2,7 @@
  * Gives a scan or a watcher the guarantees of its session. Their reads ask the usual replicas, and a key that the session tracks is
  * read again if the answer lacks what the session has seen of it. They add no key to the session, which a long scan would fill.
  */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
 import { compareKeys } from '../../core/base/key-order.ts'
 import type { Level } from '../../core/model/quorum/level.ts'

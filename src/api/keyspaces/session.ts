@@ -10,7 +10,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { Packr } from 'msgpackr'
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { hashString } from '../../core/base/hash.ts'
 import { shown } from '../../core/base/shape.ts'

@@ -4,7 +4,7 @@
  * Nearly every set is a single put, the `FirstPut`. Further steps follow only if the replicas report versions that it
  * has not replaced, or refuse it. `core/ap/overwrite.ts` decides the steps, and this file takes them.
  */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { Overwrite, OverwriteStep } from '../../core/ap/overwrite.ts'
 import type { PutResult } from '../../core/ap/put-plan.ts'
 import { QuorateError, restated } from '../../core/base/errors.ts'

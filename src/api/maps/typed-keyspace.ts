@@ -5,7 +5,7 @@
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { versionsOf } from '../../core/model/records/merge.ts'
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import { hasValue, type Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { checked, NOTHING, type GetOptions, type ScanOptions } from '../calls/call-options.ts'

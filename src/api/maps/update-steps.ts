@@ -5,7 +5,7 @@
  * refuses the put, the update reads again (folded-update.ts). The result ranks directly above the version that was read
  * (core/model/records/rank.ts), so it undoes no write that it has not seen.
  */
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { PutResult } from '../../core/ap/put-plan.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import { contextOf, versionsOf } from '../../core/model/records/merge.ts'

@@ -83,6 +83,14 @@ export function ordererOf(list: PreferenceList, zone?: string): number {
   return replicas[zone === undefined ? 0 : Math.max(0, zones.indexOf(zone))] as number
 }
 
+/** Whether an update has read under another orderer than the key has now. */
+export function hasOrdererChanged(
+  { orderer, ordererZone }: { readonly orderer?: number | undefined; readonly ordererZone?: string | undefined },
+  list: PreferenceList,
+): boolean {
+  return orderer !== undefined && orderer !== ordererOf(list, ordererZone)
+}
+
 /**
  * The position of the coordinating replica for a write that replaces the current version: the orderer, or else the
  * first reachable one. Coordinators that reach the same replicas choose the same one.

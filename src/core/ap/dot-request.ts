@@ -6,16 +6,14 @@
  * it, only that replica is asked, and the write is in doubt for as long as it is silent. Another replica is chosen only
  * if the first has certainly not assigned a dot. The replica's side is dot-assigner.ts.
  */
-import { isSameDot, type Dot } from '../model/records/dotted-record.ts'
-import type { DottedRecord, StoredRecord } from '../model/records/record.ts'
 import type { Names, View } from '../peers/peers.ts'
-import type { Assigned, Boot, Replaces } from '../protocol/message.ts'
+import type { Boot, Replaces } from '../protocol/message.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
 import { UNFLUSHED } from '../requests/operation-name.ts'
 import type { Failure, Operation } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
-import { chooseCoordinating, commonCoordinating, ordererOf, positionOf } from './coordinating-replica.ts'
-import { hasLargeValue, type PutPlan } from './put-plan.ts'
+import { chooseCoordinating, commonCoordinating, hasOrdererChanged, positionOf } from './coordinating-replica.ts'
+import type { PutPlan } from './put-plan.ts'
 
 /** The share of its timeout that an update waits for a link to its orderer. */
 const ORDERER_LINK_SHARE = 1 / 4
@@ -107,8 +105,8 @@ export class DotRequest {
 
   /** Whether an update has read under another orderer than the present one, and so has to read again. */
   get hasOtherOrderer(): boolean {
-    const { orderer, ordererZone, list } = this.#write.plan
-    return orderer !== undefined && orderer !== ordererOf(list, ordererZone) && !this.isRetry
+    const { plan } = this.#write
+    return hasOrdererChanged(plan, plan.list) && !this.isRetry
   }
 
   /**
@@ -333,19 +331,6 @@ export class DotRequest {
       ? 'the coordinating replica of the first attempt cannot be reached, and only it knows whether the write happened'
       : 'no replica of the key can accept the write'
   }
-}
-
-/** Whether the record is the write itself, with all that it replaces, and not a later record that includes it. */
-export function isWrite(record: StoredRecord | undefined, dot: Dot): record is DottedRecord {
-  return record?.kind === 'dotted' && record.siblings.length === 1 && isSameDot(record.siblings[0] as Dot, dot)
-}
-
-/** The record of the answer, with the value that the link has left out (`Assigned.isEcho`). */
-export function assignedRecord(answer: Assigned, { value, replaces }: PutPlan): StoredRecord | undefined {
-  const { record } = answer
-  if (!hasLargeValue({ value }) || replaces === 'merges') return record
-  if (!isWrite(record, answer) || record.siblings[0]?.value?.length !== 0) return record
-  return { ...record, siblings: [{ ...record.siblings[0], value }] }
 }
 
 export const NOT_CURRENT: Failure = { code: 'QUORATE_CONDITION_FAILED', why: 'the key was changed since it was read' }

@@ -35,7 +35,7 @@ import { contextOf, versionsOf } from '../model/records/merge.ts'
 import { highestRank, type RequiredRank } from '../model/records/rank.ts'
 import { readLevelOf, type Level } from '../model/quorum/level.ts'
 import type { Replaces } from '../protocol/message.ts'
-import type { GetResult } from './get.ts'
+import type { GetResult } from './get-plan.ts'
 import type { GetCall } from '../requests/coordinator-calls.ts'
 import type { PutResult, WriteGuarantees } from './put-plan.ts'
 

@@ -15,7 +15,8 @@ import type { GetCall } from '../requests/coordinator-calls.ts'
 import type { OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
-import { Get, type GetPlan, type GetResult } from './get.ts'
+import type { GetPlan, GetResult } from './get-plan.ts'
+import { Get } from './get.ts'
 import type { Copy } from './read-copies.ts'
 
 /** The time that a read has. One that precedes a write leaves it half. */

@@ -1,14 +1,22 @@
 /**
- * What a write is to store and where, and the result that it ends with. The operation (put.ts) and the batches share
- * both.
+ * What a write is to store and where, the result that it ends with, and the rules on the way. The operation (put.ts)
+ * and the batches (fast-path/put-batch.ts) both decide by the functions here, so that each rule stands once.
  */
 import { authorText } from '../model/records/author.ts'
-import { clockContext, joinContexts, withDot, type CausalContext } from '../model/records/causal-context.ts'
-import type { Dot } from '../model/records/dotted-record.ts'
+import {
+  clockContext,
+  joinContexts,
+  withAllUpTo,
+  withDot,
+  type CausalContext,
+} from '../model/records/causal-context.ts'
+import { deltaOf, isSameDot, type Dot } from '../model/records/dotted-record.ts'
 import type { Stamp } from '../model/records/lww-record.ts'
 import { placed, type Rank } from '../model/records/rank.ts'
+import type { DottedRecord, StoredRecord } from '../model/records/record.ts'
+import { STORE_MS } from '../peers/link-estimate.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
-import { SMALL_VALUE_BYTES, type Replaces } from '../protocol/message.ts'
+import { SMALL_VALUE_BYTES, type Assigned, type Replaces } from '../protocol/message.ts'
 import type { PutCall } from '../requests/coordinator-calls.ts'
 import type { LevelQuorum, Keyspace } from '../requests/keyspace.ts'
 import type { Receipt } from '../requests/receipt.ts'
@@ -128,9 +136,54 @@ export function hasLargeValue({ value }: Pick<PutPlan, 'value'>): boolean {
   return (value?.length ?? 0) >= SMALL_VALUE_BYTES
 }
 
-/** Whether the replicas report the versions that they hold beside such a write. */
-export function asksForOtherVersions(replaces: Replaces | undefined): boolean {
-  return replaces !== undefined && replaces !== 'seen'
+/** Whether the record is the write itself, with all that it replaces, and not a later record that includes it. */
+export function isWrite(record: StoredRecord | undefined, dot: Dot): record is DottedRecord {
+  return record?.kind === 'dotted' && record.siblings.length === 1 && isSameDot(record.siblings[0] as Dot, dot)
+}
+
+/** The record of the answer, with the value that the link has left out (`Assigned.isEcho`). */
+export function assignedRecord(answer: Assigned, { value, replaces }: PutPlan): StoredRecord | undefined {
+  const { record } = answer
+  if (!hasLargeValue({ value }) || replaces === 'merges') return record
+  if (!isWrite(record, answer) || record.siblings[0]?.value?.length !== 0) return record
+  return { ...record, siblings: [{ ...record.siblings[0], value }] }
+}
+
+/** The versions that a write replaces: those that its writer has seen, and those that its coordinating replica has added. */
+export function replacedBy(answer: Assigned, { context }: PutPlan): CausalContext {
+  if (isWrite(answer.record, answer)) return answer.record.context
+  return withAllUpTo(context, { actor: answer.actor, counter: answer.floor })
+}
+
+/** The record of a write whose coordinating replica has answered with the dot alone. */
+export function recordOf({ op, at, by, value, expires }: PutPlan, context: CausalContext, dot: Dot): DottedRecord {
+  return deltaOf({ op, at, by, value, expires, context }, dot)
+}
+
+/** Whether the replicas report the other versions that they hold of the key, which with `lww` is a newer one. */
+export function asksForOtherVersions({ replaces, keyspace }: PutPlan): boolean {
+  return keyspace.definition.conflicts === 'lww' || (replaces !== undefined && replaces !== 'seen')
+}
+
+/** The least time after which a replica is late in storing a write. A sloppy write does not allow for a slow disk, since it has fallbacks. */
+export function storeMsMin({ write }: PutPlan): number {
+  return write.sloppy ? 0 : STORE_MS
+}
+
+/**
+ * Whether this is an update that has taken so long that its orderer may have stalled, and been replaced. Another replica
+ * has then ordered updates that lack this one, so a quorum of answers is not enough.
+ */
+export function isLateUpdate({ replaces }: PutPlan, time: Readonly<Record<'tookMs' | 'stallMsMin', number>>): boolean {
+  return replaces === 'current' && time.tookMs >= time.stallMsMin
+}
+
+/**
+ * Whether the replicas at these positions are all stopping or restarting. They have passed their writes on already, so
+ * the fleet may go on without a sloppy write that only they store.
+ */
+export function areAllStopping(positions: number, { synced = 0 }: PreferenceList): boolean {
+  return (positions & ~synced) === 0
 }
 
 /**

@@ -12,7 +12,8 @@ import { hasDot } from '../model/records/causal-context.ts'
 import { contextOf, mergeRecords } from '../model/records/merge.ts'
 import type { DottedRecord, LwwRecord, StoredRecord } from '../model/records/record.ts'
 import { belowLaterWrites } from '../model/records/returning.ts'
-import { Get, type GetPlan } from './get.ts'
+import type { GetPlan } from './get-plan.ts'
+import { Get } from './get.ts'
 
 export class Restore extends Get {
   override readonly kind = 'restore'

@@ -10,7 +10,7 @@
  * overdue answer), an operation such as `PutOperation` or `Get` takes over. Both paths have the same results, and the
  * requests for one key leave in the order of the calls.
  */
-import { ordererOf } from '../ap/coordinating-replica.ts'
+import { hasOrdererChanged, ordererOf } from '../ap/coordinating-replica.ts'
 import { PutOperation } from '../ap/put.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { CLOCK_ACTOR, seenUpTo } from '../model/records/causal-context.ts'
@@ -134,10 +134,10 @@ export class Batcher {
     if (call.kind === 'register-get') return !call.stale
     if (call.kind === 'restore') return sizeOf(call.record) < BATCH_BYTES
     if (call.kind !== 'put' || call.operation !== undefined) return false
-    const { context, orderer, ordererZone } = call
+    const { context, orderer } = call
     if (orderer !== undefined) {
       const { peers } = this.#host
-      if (orderer !== ordererOf(call.keyspace.listOf(call.key), ordererZone)) return false
+      if (hasOrdererChanged(call, call.keyspace.listOf(call.key))) return false
       if (peers.silentUntilMs(orderer) > now.monoMs) return false
     }
     // Earlier releases know no runs of dots, and a timestamp far ahead may take several attempts.

@@ -2,12 +2,12 @@
  * The fast path of gets: one replica sends the record, the others send the same digest, and nothing needs repair.
  * The replica in this process is read at once, without a message.
  */
-import { Get, type GetResult } from '../ap/get.ts'
+import { awaitsRepair, getPlanOf, noticeOfSiblings, repairOf, type GetResult } from '../ap/get-plan.ts'
+import { Get } from '../ap/get.ts'
 import { PrecedingRead, timeoutOfRead } from '../ap/preceding-read.ts'
 import { covers } from '../model/records/causal-context.ts'
 import { ABSENT, contextOf, digestOf } from '../model/records/merge.ts'
 import type { StoredRecord } from '../model/records/record.ts'
-import type { Repair } from '../model/options/options.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { GetCall } from '../requests/coordinator-calls.ts'
 import type { LevelQuorum } from '../requests/keyspace.ts'
@@ -115,12 +115,11 @@ export class GetBatch extends Batch<PendingGet> {
     if (record === undefined && digest !== ABSENT && digest !== LOCAL) return false
     const call = pending.call as GetCall
     const settled = record === undefined || route.settles(route.asked)
-    if (!settled && repairOf(call, route) === 'blocking') return false
+    if (awaitsRepair(repairOf(call, route.need as LevelQuorum), settled)) return false
     if (call.atLeast !== undefined && !covers(contextOf(record), call.atLeast)) return false
     if (record?.kind === 'lww') this.host.clock.observe(record.at, now)
-    else if (record?.kind === 'dotted' && record.siblings.length > 1) {
-      step.notices.push({ kind: 'siblings', keyspace: route.keyspace.name, key, count: record.siblings.length })
-    }
+    const notice = noticeOfSiblings(route.keyspace, key, record)
+    if (notice !== undefined) step.notices.push(notice)
     pending.answered = route.asked
     pending.record = record
     this.succeed(pending, settled, step)
@@ -128,21 +127,10 @@ export class GetBatch extends Batch<PendingGet> {
   }
 
   protected override operationFor(pending: PendingGet): Get {
-    const { key, route, answered, record, senders } = pending
+    const { route, answered, record, senders } = pending
     const call = pending.call as GetCall
-    const plan = {
-      keyspace: route.keyspace,
-      key,
-      list: route.list,
-      read: route.need as LevelQuorum,
-      mayStayUnsettled: call.mayStayUnsettled,
-      repair: repairOf(call, route),
-      preferred: 0,
-      atLeast: call.atLeast,
-      exposedIn: call.exposedIn,
-      precedesWrite: call.viaCoordinatingReplica,
-      times: timesOf(pending),
-    }
+    const read = route.need as LevelQuorum
+    const plan = getPlanOf(call, { list: route.list, read, preferred: 0, times: timesOf(pending) })
     const get = call.mayBePartial === true ? new PrecedingRead(plan, this.host.peers.names) : new Get(plan)
     get.asked = route.asked
     for (let position = 0; answered >> position !== 0; position++) {
@@ -155,8 +143,4 @@ export class GetBatch extends Batch<PendingGet> {
 
 function digestIn({ digest, record }: PendingGet): number {
   return digest === LOCAL ? digestOf(record) : digest
-}
-
-function repairOf({ repair, keyspace }: GetCall, { need }: Route): Repair {
-  return repair ?? keyspace.repairFor(need as LevelQuorum)
 }

@@ -2,7 +2,7 @@
  * The fast path of restores: a read quorum has no record of the key, or the saved one, and then a write quorum stores
  * it. ap/restore.ts takes over if anything has to be merged.
  */
-import type { GetResult } from '../ap/get.ts'
+import type { GetResult } from '../ap/get-plan.ts'
 import { Restore } from '../ap/restore.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import { STORE_MS } from '../peers/link-estimate.ts'

@@ -4,10 +4,17 @@
  * It waits for a leader, is sent to it, or is served here if this process leads. Without an answer it is sent again
  * with the same identity, to the successor if there is one, and is applied at most once. An attempt without an answer
  * can still take effect. If the leader answers that it did not apply an attempt, that attempt never takes effect.
+ *
+ * | `stage`   | the call                        | leaves the stage                                                  |
+ * | --------- | ------------------------------- | ----------------------------------------------------------------- |
+ * | `waiting` | knows no leader that it reaches | when leaders.ts finds one, by `submit` or as a round of its own   |
+ * | `sent`    | waits for the leader's answer   | with that answer, or is queued again if the link or the term ends |
+ * | `local`   | is served by this process       | with its round, or by `awaitLeader` if this process stops leading |
+ *
+ * An update takes several requests, and update-attempt.ts has their state.
  */
 import type { ErrorDetail, Outcome, QuorateError } from '../base/errors.ts'
 import {
-  updatedExpiry,
   type Attempt,
   type RegisterChange,
   type OperationHistory,
@@ -15,22 +22,22 @@ import {
   type Verdict,
   type Visible,
 } from '../model/paxos/change.ts'
+import { invariant, Violation } from '../base/invariant.ts'
 import type { Leader } from '../model/leases/group.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
 import type { SubmitResult, LeaderVerdict, LeaderOperation } from '../protocol/submit-message.ts'
-import type { PreferenceList } from '../model/membership/placement.ts'
-import { CountQuorum, firstPositions, type ListQuorum } from '../model/quorum/quorum.ts'
 import { operationName } from '../requests/operation-name.ts'
-import type { Names, View } from '../peers/peers.ts'
-import { unknownFor, type Failure, type OperationAnswer } from '../requests/operation.ts'
-import { NOBODY, Receipt } from '../requests/receipt.ts'
+import type { Names } from '../peers/peers.ts'
+import type { Failure, OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Round, Rounds } from '../registers/register-operation.ts'
 import { RegisterWrite, type RegisterWritePlan } from '../registers/register-write.ts'
-import { LEADER_POLL_MS, LEADER_RETRY_MS, UPDATE_TURN_MS_MAX, UPDATE_WAIT_ROUND_TRIPS } from '../registers/retry.ts'
+import { LEADER_POLL_MS, LEADER_RETRY_MS } from '../registers/retry.ts'
+import { LeaderRound } from './leader-round.ts'
 import type { OwnChanges } from './own-changes.ts'
-import type { UpdateChain, UpdateChains } from './update-chains.ts'
+import { UpdateAttempt } from './update-attempt.ts'
+import type { UpdateChains } from './update-chains.ts'
 import { VALUE_BYTES } from '../protocol/lanes.ts'
 
 const ROUNDS = 256
@@ -86,19 +93,10 @@ export class ForwardedOperation extends RegisterWrite {
   #unanswered = 0
   /** Whether the last request is one of them. Updates also send reads. */
   #isAttempt = false
+  /** Whether this process, as the leader, has proposed the change in a round that has not ended. */
   #mayLandHere = false
-  /** For an update: the value that was read, and the new value computed from it. */
-  #read: Visible | undefined
-  #newValue: Uint8Array | undefined
-  #chain: UpdateChain | undefined
-  /** Whether `#read` is the expected result of another update. */
-  #isPredicted = false
-  /** How long the leader may keep its attempt waiting (key-turns.ts). */
-  #turnWaitMs = 0
-  /** Whether an attempt was computed for an absent key. Unlike other revisions, that state can come back. */
-  #mayCreate = false
-  /** The error of the function, while such an attempt is being cancelled. */
-  #thrown: Verdict | undefined
+  /** Only for an update. */
+  readonly #update: UpdateAttempt | undefined
 
   constructor(plan: RegisterWritePlan, leaders: LeaderSearch) {
     super(plan, leaders)
@@ -108,7 +106,8 @@ export class ForwardedOperation extends RegisterWrite {
     this.#firstAt = at
     this.#wasRetry = isRetry
     this.#attempt = { change, op, at, isRetry, token, proposed: undefined }
-    this.#isRead = plan.change.kind === 'read'
+    this.#isRead = change.kind === 'read'
+    this.#update = change.kind === 'update' ? new UpdateAttempt(change, plan, leaders.chains) : undefined
   }
 
   get key(): string {
@@ -133,7 +132,7 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   override get hedgeMsMin(): number {
-    return LEADER_RETRY_MS + this.#turnWaitMs
+    return LEADER_RETRY_MS + (this.#update?.turnWaitMs ?? 0)
   }
 
   override outcome(): Outcome {
@@ -249,8 +248,7 @@ export class ForwardedOperation extends RegisterWrite {
     step: Step,
   ): void {
     const { generation } = leader
-    // A prediction is sent once, and only to the leader that is known to understand it.
-    if (this.#isPredicted && (generation !== this.sentIn || via !== to)) this.#newValue = undefined
+    if (generation !== this.sentIn || via !== to) this.#update?.dropPrediction()
     this.stage = 'sent'
     this.round = (this.round + 1) % ROUNDS
     this.#position = this.list.replicas.indexOf(via)
@@ -260,7 +258,6 @@ export class ForwardedOperation extends RegisterWrite {
     this.serial = serial
     const { others } = this.plan
     const asked = this.#nextRequest()
-    if (this.#isPredicted) this.#read = undefined
     const operation = others === undefined ? asked : { others, ...asked }
     this.#isAttempt = asked.kind !== 'read' && asked !== PROBE
     if (this.#isAttempt) this.#unanswered++
@@ -270,13 +267,13 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   leaveChain(): void {
-    if (this.#chain !== undefined) this.#leaders.chains.close(this.#chain)
-    this.#chain = undefined
+    this.#update?.leaveChain()
   }
 
   /** The leader did not apply the last request, and never will. Earlier attempts can still take effect. */
   #notApplied(): void {
     if (this.#isAttempt) this.#unanswered--
+    invariant(this.#unanswered >= 0, 'each attempt is answered at most once')
     this.#isAttempt = false
     this.awaitLeader()
   }
@@ -292,9 +289,10 @@ export class ForwardedOperation extends RegisterWrite {
   /** The leader's answer. It is final: no earlier attempt can take effect afterwards. */
   #receiveResult(reported: LeaderVerdict, by: number, turn: Turn): void {
     this.#mayLandHere = false
-    if (this.#isUpdate && (reported.kind === 'read' || reported.kind === 'condition-failed')) {
+    const update = this.#update
+    if (update !== undefined && (reported.kind === 'read' || reported.kind === 'condition-failed')) {
       if (reported.kind === 'condition-failed') this.#notApplied()
-      this.#computeValue(reported.now, by, turn)
+      this.#computeValue(update, reported.now, by, turn)
       return
     }
     const verdict: Verdict =
@@ -303,12 +301,12 @@ export class ForwardedOperation extends RegisterWrite {
         : reported
     // These two say that an attempt took effect, or may have. If the call fails, it is in doubt.
     if (reported.kind !== 'forgotten' && reported.kind !== 'repeated') this.#unanswered = 0
-    if (this.#isUpdate && reported.kind === 'repeated') super.proposed(reported, undefined)
+    if (update !== undefined && reported.kind === 'repeated') super.proposed(reported, undefined)
     this.conclude(verdict, new LeaderRound(this, by, this.#leaderPosition), turn)
   }
 
   override conclude(verdict: Verdict, round: Round, turn: Turn): void {
-    super.conclude(verdict.kind === 'cancelled' ? (this.#thrown ?? verdict) : verdict, round, turn)
+    super.conclude(verdict.kind === 'cancelled' ? (this.#update?.thrown ?? verdict) : verdict, round, turn)
   }
 
   override error(failure: Failure, names: Names): QuorateError {
@@ -328,13 +326,9 @@ export class ForwardedOperation extends RegisterWrite {
     }
   }
 
-  get #isUpdate(): boolean {
-    return this.#change.kind === 'update'
-  }
-
   get #value(): Uint8Array | null {
     const change = this.#change
-    return change.kind === 'set' || change.kind === 'restore' ? change.value : (this.#newValue ?? null)
+    return change.kind === 'set' || change.kind === 'restore' ? change.value : (this.#update?.value ?? null)
   }
 
   get #maySendPrediction(): boolean {
@@ -342,10 +336,10 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   /** The update reads again when an earlier change has ended, or when the hedge timer expires. */
-  #awaitEarlier(): void {
+  #awaitEarlier(update: UpdateAttempt): void {
     this.stage = 'sent'
     this.round = (this.round + 1) % ROUNDS
-    this.#read = undefined
+    update.readAgain()
   }
 
   #nextRequest(): LeaderOperation {
@@ -372,84 +366,47 @@ export class ForwardedOperation extends RegisterWrite {
       case 'restore':
         super.proposed({ kind: 'applied', now: { value: change.value, revision: 0 } }, undefined)
         return change
-      case 'update': {
-        if (this.#thrown !== undefined) return { kind: 'cancel' }
-        if (this.#read === undefined || this.#newValue === undefined) {
-          return this.isRetry ? PROBE : { kind: 'read', isFresh: false }
-        }
-        super.proposed({ kind: 'applied', now: { value: this.#newValue, revision: 0 } }, undefined)
-        if (change.deletes === true)
-          return { kind: 'set', value: null, ifRevision: this.#read.revision, expires: undefined, isUpdate: true }
-        const expires = updatedExpiry(change, this.#read)
-        return {
-          kind: 'set',
-          value: this.#newValue,
-          ifRevision: this.#read.revision,
-          expires,
-          isUpdate: true,
-          ...(this.#isPredicted && { ifContent: { value: this.#read.value, expires: this.#read.expires } }),
-          ...(change.renews && { renews: true }),
-        }
-      }
+      case 'update':
+        return this.#requestOf(this.#update as UpdateAttempt)
     }
   }
 
-  /** Computes the new value of an update from what the leader returned. */
-  #computeValue(now: Visible, by: number, turn: Turn): void {
-    const change = this.#change
-    if (change.kind !== 'update') return
-    const { others } = this.plan
+  #requestOf(update: UpdateAttempt): LeaderOperation {
+    if (update.thrown !== undefined) return { kind: 'cancel' }
+    const request = update.takeRequest()
+    if (request === undefined) return this.isRetry ? PROBE : { kind: 'read', isFresh: false }
+    super.proposed({ kind: 'applied', now: { value: this.#value, revision: 0 } }, undefined)
+    return request
+  }
+
+  /** Computes the new value of an update from what the leader has returned. `by` are the replicas that have served that. */
+  #computeValue(update: UpdateAttempt, read: Visible, by: number, turn: Turn): void {
     const isNew = this.#unanswered === 0 && !this.#wasRetry
-    if (isNew && this.#leaders.changes.waitsInLine(this)) return this.#awaitEarlier()
-    const mayChain = change.deletes !== true && !this.isRelayed
-    const chain = (this.#chain = mayChain ? this.#leaders.chains.join(this.plan, now) : undefined)
+    if (isNew && this.#leaders.changes.waitsInLine(this)) return this.#awaitEarlier(update)
+    const wasPredicted = update.isPredicted
+    const roundTripMs = this.#leaders.latencyMs(this.list.replicas[this.#position] as number)
     try {
-      const { from, made } = computeFrom(change.change, {
-        expected: isNew && chain !== undefined ? chain.expected : now,
-        now,
-      })
-      if (from === chain?.expected) {
-        const expires = others === undefined ? updatedExpiry(change, from) : undefined
-        chain.expected = { value: made, revision: from.revision + 1 + (others?.length ?? 0), expires }
-      }
+      const { from, value } = update.compute(read, { isNew, isRelayed: this.isRelayed, roundTripMs })
       // The revision of a transaction never comes back, as 0 does for a key that is deleted.
-      if (others !== undefined) this.computed?.clear()
-      else if (isNew && this.#isPredicted) this.computed?.dropLast()
-      this.computed?.add({ from: from.revision, counter: undefined, value: made })
+      if (this.plan.others !== undefined) this.computed?.clear()
+      else if (isNew && wasPredicted) this.computed?.dropLast()
+      this.computed?.add({ from: from.revision, counter: undefined, value })
       // `at` moves forward, because under many changes an operation that began long ago would count as forgotten.
       if (isNew) this.#attempt.at = this.#firstAt + Math.floor((turn.view.nowMs - this.startedAtMs) * STAMPS_PER_MS)
-      this.#isPredicted = from !== now
-      const isContended = this.#isPredicted || this.#newValue !== undefined
-      const roundTripMs = this.#leaders.latencyMs(this.list.replicas[this.#position] as number)
-      this.#turnWaitMs = Math.max(isContended ? UPDATE_TURN_MS_MAX : 0, UPDATE_WAIT_ROUND_TRIPS * roundTripMs)
       turn.restartHedgeTimer()
-      this.#mayCreate ||= from.revision === 0 && others === undefined
-      this.#read = from
-      this.#newValue = made
       turn.queue()
     } catch (error) {
-      if (isNew && this.#leaders.changes.waits(this)) return this.#awaitEarlier()
-      this.#thrown = { kind: 'threw', error }
-      if (!this.#mayCreate || this.#unanswered === 0)
-        return this.conclude(this.#thrown, new LeaderRound(this, by, this.#leaderPosition), turn)
-      // A caller that has named the operation may use it again, so that one is not cancelled.
+      if (error instanceof Violation) throw error
+      if (isNew && this.#leaders.changes.waits(this)) return this.#awaitEarlier(update)
+      const thrown = update.threw(error)
+      if (!update.mayCreate || this.#unanswered === 0)
+        return this.conclude(thrown, new LeaderRound(this, by, this.#leaderPosition), turn)
+      // An attempt without an answer could still create the key. A caller that has named the operation may use it again, so that
+      // one is not cancelled.
       if (this.#wasRetry) return this.fail({ ...MAY_CREATE, cause: error }, turn)
       this.#attempt.change = { kind: 'cancel' }
       turn.queue()
     }
-  }
-}
-
-/** Calls the function of an update with the expected state. Only an error for the state that was read ends the update. */
-function computeFrom(
-  change: (current: Visible) => Uint8Array,
-  { expected, now }: Readonly<Record<'expected' | 'now', Visible>>,
-): { readonly from: Visible; readonly made: Uint8Array } {
-  try {
-    return { from: expected, made: change(expected) }
-  } catch (error) {
-    if (expected === now) throw error
-    return { from: now, made: change(now) }
   }
 }
 
@@ -459,64 +416,3 @@ const MAY_CREATE: Failure = {
   why: 'the function has thrown, but its earlier result for the absent key has no answer, and may still be written; call settle()',
 }
 const OVERLOADED: Failure = { code: 'QUORATE_OVERLOADED', why: 'the leader has too many calls in flight' }
-
-const LEADER_ONLY = { level: 'linearizable', strict: true, sloppy: false, settled: true, standIns: NOBODY } as const
-
-/** By preference list. Each list belongs to one keyspace of one process. */
-const LEASE_RECEIPTS = new WeakMap<PreferenceList, Receipt>()
-
-/** The receipt of a read that the leader in this process serves under its lease. It is always the same. */
-export function leaseReceipt(view: View, list: PreferenceList): Receipt {
-  let receipt = LEASE_RECEIPTS.get(list)
-  if (receipt === undefined) LEASE_RECEIPTS.set(list, (receipt = newLeaseReceipt(view, list)))
-  return receipt
-}
-
-function newLeaseReceipt({ names, local }: View, list: PreferenceList): Receipt {
-  const here = 1 << local
-  const quorum = new CountQuorum(1, firstPositions(list.replicas.length), 'the leader')
-  const served = { asked: here, current: here, counted: here, stale: 0, repaired: 0 }
-  return new Receipt({ ...LEADER_ONLY, ...served, list, names, quorum, tookMs: unknownFor(list), ms: 0 })
-}
-
-/** The round in which the leader served an operation: the replicas that accepted the state, or the leader under its lease. */
-export class LeaderRound implements Round {
-  readonly quorum: ListQuorum
-  readonly asked: number
-  readonly answered: number
-  readonly failed = 0
-  readonly refusals: undefined
-  readonly #operation: ForwardedOperation
-
-  constructor(operation: ForwardedOperation, by: number, leader: number) {
-    this.#operation = operation
-    const all = firstPositions(operation.list.replicas.length)
-    this.asked = this.answered = by === 0 && leader >= 0 ? 1 << leader : by & all
-    this.quorum = by === 0 ? new CountQuorum(1, all, 'the leader') : operation.phases.phase2
-  }
-
-  waitingFor(names: Names): string {
-    return this.#operation.waitingFor(names)
-  }
-
-  receipt(operation: { readonly startedAtMs: number }, view: View): Receipt {
-    const { list, tookMs } = this.#operation
-    return new Receipt({
-      list,
-      names: view.names,
-      level: 'linearizable',
-      strict: true,
-      sloppy: false,
-      settled: true,
-      standIns: NOBODY,
-      quorum: this.quorum,
-      asked: this.asked,
-      current: this.answered,
-      counted: this.answered,
-      stale: 0,
-      repaired: 0,
-      tookMs,
-      ms: view.nowMs - operation.startedAtMs,
-    })
-  }
-}

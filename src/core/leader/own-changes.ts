@@ -42,7 +42,7 @@ export class OwnChanges<Change extends OwnChange<Change>> {
     return before !== undefined
   }
 
-  /** As `waits`, but only if the update would otherwise overtake one that waits. */
+  /** Whether this update has to wait because an earlier update of its key from this process is waiting. */
   waitsInLine(update: Change): boolean {
     const before = this.#awaited.size === 0 ? undefined : earlierOf(update)
     return before !== undefined && this.#awaited.has(before) && this.waits(update)

@@ -33,18 +33,36 @@ export function findMismatch(
   registered: KeyspaceDefinition,
   layout: ClusterLayout,
 ): QuorateError | undefined {
-  const fits = (definition: KeyspaceDefinition): boolean => differences(named, definition).length === 0
-  const present = inEffect(registered, layout)
-  const wanted = registered.leader === true ? present : withCopies(registered, wantedCopies(registered, layout.now))
-  if ([registered, present, wanted].some(fits)) return undefined
-  const former = formerOptions(registered, named)
-  // A change that includes `n` records the earlier quorums as they are with the new `n`.
-  const hasMoved = definitionFingerprint(registered) in layout.now.copies
-  const before = former === undefined ? [] : [former, inEffect(former, layout)]
-  if (former !== undefined && hasMoved) before.push(withCopies(former, USUAL_COPIES))
-  if (before.some(fits)) return undefined
+  for (const definition of acceptedDefinitions(named, registered, layout)) {
+    if (differences(named, definition).length === 0) return undefined
+  }
   // Among fewer members than copies, the quorums in effect are not the ones that a program names.
-  return mismatchError(named, named.n === present.n ? present : wanted, registered)
+  const present = inEffect(registered, layout)
+  return mismatchError(named, named.n === present.n ? present : withAllCopies(registered, layout), registered)
+}
+
+/** The definitions that a handle may name, the likeliest first. The last ones take a search, so they are made only if they are needed. */
+function* acceptedDefinitions(
+  named: NamedOptions,
+  registered: KeyspaceDefinition,
+  layout: ClusterLayout,
+): Generator<KeyspaceDefinition> {
+  yield registered
+  yield inEffect(registered, layout)
+  yield withAllCopies(registered, layout)
+  const unaltered = beforeLastAlter(registered, named)
+  if (unaltered === undefined) return
+  yield unaltered
+  yield inEffect(unaltered, layout)
+  // An `alter` that includes `n` records the earlier quorums as they are with the new `n`.
+  const hasChangedCopies = definitionFingerprint(registered) in layout.now.copies
+  if (hasChangedCopies) yield withCopies(unaltered, USUAL_COPIES)
+}
+
+/** The definition as it is once the cluster has enough members for its copies. A keyspace with a leader follows the voters. */
+function withAllCopies(registered: KeyspaceDefinition, layout: ClusterLayout): KeyspaceDefinition {
+  if (registered.leader === true) return inEffect(registered, layout)
+  return withCopies(registered, wantedCopies(registered, layout.now))
 }
 
 function differences(named: NamedOptions, definition: KeyspaceDefinition): readonly Field[] {
@@ -64,7 +82,7 @@ function namedValue(field: Field, named: NamedOptions, n: number): unknown {
  * The options before the last change. Only their fingerprint is registered, so they are searched for: among all counts, and
  * the other quorums that the handle or the keyspace has.
  */
-function formerOptions(registered: KeyspaceDefinition, named: NamedOptions): KeyspaceDefinition | undefined {
+function beforeLastAlter(registered: KeyspaceDefinition, named: NamedOptions): KeyspaceDefinition | undefined {
   const former = registered.revised?.former
   if (former === undefined) return undefined
   const { sloppy: _, requireFence: __, ...plain } = afterDrops(registered, 0)

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { QuorateError } from '../../core/base/errors.ts'
-import type { GetResult } from '../../core/ap/get.ts'
+import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { PutResult } from '../../core/ap/put-plan.ts'
 import type { CausalContext } from '../../core/model/records/causal-context.ts'
 import type { Notice } from '../../core/protocol/notice.ts'

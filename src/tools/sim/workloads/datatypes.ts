@@ -8,7 +8,7 @@
 import { QuorateError } from '../../../core/base/errors.ts'
 import type { Random } from '../../../core/base/random.ts'
 import { ReplacingChange, type ChangeStep } from '../../../core/ap/replacing-change.ts'
-import type { GetResult } from '../../../core/ap/get.ts'
+import type { GetResult } from '../../../core/ap/get-plan.ts'
 import type { PutResult } from '../../../core/ap/put-plan.ts'
 import { versionsOf } from '../../../core/model/records/merge.ts'
 import type { Coordinator } from '../../../core/coordinator/coordinator.ts'

@@ -6,7 +6,7 @@
  */
 import { QuorateError } from '../../../core/base/errors.ts'
 import type { Random } from '../../../core/base/random.ts'
-import type { GetResult } from '../../../core/ap/get.ts'
+import type { GetResult } from '../../../core/ap/get-plan.ts'
 import type { Coordinator } from '../../../core/coordinator/coordinator.ts'
 import {
   definitionFingerprint,

@@ -5,7 +5,7 @@
  * Its state of a key must never go back. At the end it must equal a read: each acknowledged change was then reported,
  * was coalesced with a later one, or lies in a gap, after which all keys were reported again.
  */
-import type { GetResult } from '../../../core/ap/get.ts'
+import type { GetResult } from '../../../core/ap/get-plan.ts'
 import type { ScanResult } from '../../../core/ap/scan.ts'
 import type { Random } from '../../../core/base/random.ts'
 import { covers, type CausalContext } from '../../../core/model/records/causal-context.ts'

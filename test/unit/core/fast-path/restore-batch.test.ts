@@ -1,6 +1,6 @@
 /** Restores in batches, against replicas that merge what they get. */
 import { expect, test } from 'vitest'
-import type { GetResult } from '../../../../src/core/ap/get.ts'
+import type { GetResult } from '../../../../src/core/ap/get-plan.ts'
 import { resolveCore } from '../../../../src/core/model/options/options.ts'
 import { EMPTY_CONTEXT } from '../../../../src/core/model/records/causal-context.ts'
 import { deltaOf } from '../../../../src/core/model/records/dotted-record.ts'
