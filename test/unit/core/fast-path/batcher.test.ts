@@ -4,8 +4,10 @@ import { expect, test } from 'vitest'
 import { BATCH_IDS } from '../../../../src/core/protocol/request-ids.ts'
 import { NO_BALLOT } from '../../../../src/core/base/ballot.ts'
 import { QuorateError } from '../../../../src/core/base/errors.ts'
+import { adopt, membershipFor } from '../../../../src/core/model/membership/membership.ts'
+import { PARTITIONS } from '../../../../src/core/model/membership/placement.ts'
 import { clockContext, EMPTY_CONTEXT, withDot } from '../../../../src/core/model/records/causal-context.ts'
-import { deltaOf, mergeDotted } from '../../../../src/core/model/records/dotted-record.ts'
+import { deltaOf, EMPTY_RECORD, mergeDotted } from '../../../../src/core/model/records/dotted-record.ts'
 import { digestLww } from '../../../../src/core/model/records/lww-record.ts'
 import { ABSENT } from '../../../../src/core/model/records/merge.ts'
 import { PendingGet } from '../../../../src/core/fast-path/get-batch.ts'
@@ -27,7 +29,7 @@ import { UNWRITTEN } from '../../../../src/core/model/paxos/register-state.ts'
 import type { Keyspace } from '../../../../src/core/requests/keyspace.ts'
 import type { Now, Step } from '../../../../src/core/protocol/step.ts'
 import { holds } from '../../../support/property.ts'
-import { HostedCoordinator } from '../host.ts'
+import { HostedCoordinator, membersNamed } from '../host.ts'
 
 const IDS = ['a', 'b', 'c']
 const WALL = 1_700_000_000_000
@@ -37,13 +39,32 @@ const BATCHED = [PendingPut, PendingGet, PendingRegisterRead]
 const TICK_MS = 6
 
 /** What a replica says to a request. */
-type Says = 'done' | 'newer' | 'absent' | 'refuses' | 'ahead' | 'twice'
+type Says = 'done' | 'newer' | 'absent' | 'refuses' | 'ahead' | 'twice' | 'unflushed'
+
+/** The cluster and its keyspaces. By default n is 3, and nothing is special. */
+interface Setting {
+  readonly n?: number
+  readonly sloppy?: boolean
+  /** The replicas that are stopping, and have passed their writes on. */
+  readonly stopping?: readonly number[]
+  /** Whether a former member may have the only copy of writes to any key. */
+  readonly hasDebt?: boolean
+}
+
+const SETTINGS: Readonly<Record<string, Setting>> = {
+  'n = 3': {},
+  'n = 1': { n: 1 },
+  sloppy: { sloppy: true },
+  'sloppy, and two replicas stop': { sloppy: true, stopping: [0, 1] },
+  'a debt': { hasDebt: true },
+}
+const LEVELS = [undefined, undefined, undefined, 'one', 'all', 'a and (b or c)'] as const
 
 type Event =
   | {
       readonly kind: 'put' | 'get' | 'assign' | 'register-get'
       readonly timeoutMs: number
-      readonly level?: 'one' | 'all' | undefined
+      readonly level?: (typeof LEVELS)[number]
       readonly replaces?: Replaces | undefined
     }
   /** A replica answers its oldest request for the key of this call. */
@@ -51,19 +72,20 @@ type Event =
   /** A replica answers all its oldest writes with one message, where the coordinator has asked for that. */
   | { readonly kind: 'join'; readonly replica: number }
   | { readonly kind: 'wait'; readonly ms: number }
-  | { readonly kind: 'lose' | 'find'; readonly replica: number }
+  | { readonly kind: 'lose' | 'find' | 'stall'; readonly replica: number }
   | { readonly kind: 'cancel'; readonly call: number }
 
 const replica = fc.integer({ min: 0, max: IDS.length - 1 })
 const call = fc.integer({ min: 0, max: KEYS - 1 })
-const says = fc.constantFrom<Says>('done', 'done', 'done', 'done', 'newer', 'absent', 'refuses', 'ahead', 'twice')
+const SAYS: readonly Says[] = ['done', 'newer', 'absent', 'refuses', 'ahead', 'twice', 'unflushed']
+const says = fc.constantFrom<Says>('done', 'done', 'done', ...SAYS)
 const anyEvent: fc.Arbitrary<Event> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({
       kind: fc.constantFrom('put' as const, 'get' as const),
       timeoutMs: fc.constantFrom(40, 5_000),
-      level: fc.constantFrom(undefined, undefined, 'one' as const, 'all' as const),
+      level: fc.constantFrom(...LEVELS),
     }),
   },
   {
@@ -71,7 +93,7 @@ const anyEvent: fc.Arbitrary<Event> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant('assign' as const),
       timeoutMs: fc.constantFrom(40, 5_000),
-      level: fc.constantFrom(undefined, undefined, 'one' as const, 'all' as const),
+      level: fc.constantFrom(...LEVELS),
       replaces: fc.constantFrom(undefined, 'held' as const, 'current' as const),
     }),
   },
@@ -82,7 +104,10 @@ const anyEvent: fc.Arbitrary<Event> = fc.oneof(
   { weight: 18, arbitrary: fc.record({ kind: fc.constant('answer' as const), call, replica, says }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('join' as const), replica }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('wait' as const), ms: fc.constantFrom(5, 60, 700) }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('lose' as const, 'find' as const), replica }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({ kind: fc.constantFrom('lose' as const, 'find' as const, 'stall' as const), replica }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('cancel' as const), call }) },
 )
 
@@ -114,12 +139,33 @@ class Bench extends HostedCoordinator {
   /** By replica: requests without an answer. */
   readonly #asked: Asked[][] = IDS.map(() => [])
   readonly #ids: number[] = []
+  /**
+   * The replicas and keys whose dots have come before their flush. Only a batch asks for that, so an operation that has
+   * asked by itself sends such a replica the record too.
+   */
+  readonly #unflushed = new Set<string>()
 
-  constructor(batches: boolean, n = IDS.length) {
-    super({ monoMs: 1_000, wallMs: WALL, batches, unbatches: true })
-    this.#values = this.keyspaceOf('lww', { mode: 'ap', conflicts: 'lww', n })
-    this.#siblings = this.keyspaceOf('siblings', { mode: 'ap', conflicts: 'siblings', n })
+  constructor(batches: boolean, { n = IDS.length, sloppy = false, stopping = [], hasDebt = false }: Setting = {}) {
+    const { layout } = membersNamed()
+    const members = layout.members.map((member, at) =>
+      stopping.includes(at) ? { ...member, sync: 'done' as const } : member,
+    )
+    super({ monoMs: 1_000, wallMs: WALL, batches, unbatches: true, membership: membershipFor({ ...layout, members }) })
+    this.#values = this.keyspaceOf('lww', { mode: 'ap', conflicts: 'lww', n, sloppy })
+    this.#siblings = this.keyspaceOf('siblings', { mode: 'ap', conflicts: 'siblings', n, sloppy })
     this.#registers = this.keyspaceOf('registers', { mode: 'cp' })
+    if (hasDebt) {
+      const keys = [
+        {
+          keyspaces: [this.#values.storageId, this.#siblings.storageId],
+          partitions: `0x${'f'.repeat(PARTITIONS / 4)}`,
+        },
+      ]
+      adopt(this.membership, {
+        ...this.membership.layout,
+        fleet: { createdAt: 0, debts: [{ name: 'former-d', at: WALL, keys }] },
+      })
+    }
     for (const index of IDS.keys()) this.meet(index, { clock: 7 })
   }
 
@@ -135,16 +181,17 @@ class Bench extends HostedCoordinator {
       this.#asked[event.replica] = []
       this.link(event.replica, false)
     } else if (event.kind === 'find') this.meet(event.replica, { clock: 7 })
+    else if (event.kind === 'stall') this.coordinator.peers.stalls(event.replica, true, this.monoMs)
     else if (event.kind === 'cancel' && this.#ids[event.call] !== undefined) {
       this.cancel(this.#ids[event.call])
     }
   }
 
   /** Time passes without a tick, and then each replica answers the first call, and what that asks next. */
-  answerAfter(ms: number, what: Says): void {
+  answerAfter(ms: number, what: Says, first = 0): void {
     this.monoMs += ms
-    for (const index of [...IDS.keys(), ...IDS.keys()])
-      this.#answer({ kind: 'answer', call: 0, replica: index, says: what })
+    for (let at = first; at < first + 2 * IDS.length; at++)
+      this.#answer({ kind: 'answer', call: 0, replica: at % IDS.length, says: what })
   }
 
   #pass(ms: number): void {
@@ -165,7 +212,7 @@ class Bench extends HostedCoordinator {
       replaces === 'current'
         ? this.coordinator.ordererOf(keyspace, { key: about.key, level: undefined, readLevel: undefined }).orderer
         : undefined
-    const put = { ...about, kind: 'put', value, replaces, orderer } as const
+    const put = { ...about, kind: 'put', value, replaces, orderer, mustRankHighest: replaces === 'current' } as const
     const looked = { ...about, kind: 'register-get', stale: false } as const
     const asked = kind === 'get' ? { ...about, kind } : kind === 'register-get' ? looked : put
     this.call(asked)
@@ -177,6 +224,11 @@ class Bench extends HostedCoordinator {
     const at = asked.findIndex(({ key }) => key === `k${number}`)
     const [request] = at < 0 ? [] : asked.splice(at, 1)
     if (request === undefined) return
+    // The flush that follows is answered like a write.
+    if (request.kind === 'assign' && what === 'unflushed') {
+      asked.unshift({ ...request, ...FLUSH })
+      this.#unflushed.add(`${index} ${request.key}`)
+    }
     for (const answer of answersTo(request, what)) this.receive(answer, index)
   }
 
@@ -200,6 +252,7 @@ class Bench extends HostedCoordinator {
     super.endTurn(step, now)
     for (const [i, message] of (step.messages as Message[]).entries()) {
       const to = step.to[i] as number
+      if (message.kind === 'write' && this.#unflushed.has(`${to} ${message.key}`)) continue
       if (isAsked(message)) this.#asked[to]?.push(message)
       this.sent.push(`${to} ${JSON.stringify({ ...message, id: 0 })}`)
     }
@@ -216,6 +269,8 @@ const RECORD: LwwRecord = {
   value: Uint8Array.of(9),
   expires: undefined,
 }
+
+const FLUSH = { kind: 'write', record: EMPTY_RECORD, asOf: 0, repairs: false } as const
 
 const BALLOT = { counter: 4, proposer: 2, step: 0 }
 const STATE: RegisterState = {
@@ -277,8 +332,21 @@ function answersToAssign({ id, round, op, at, context, value }: Assign, what: Sa
   const dot = { actor: 9, counter: 3 }
   const delta = deltaOf({ op, at, by: 'x', value, context: withDot(context, { actor: 8, counter: 1 }) }, dot)
   const later = deltaOf({ op: op + 1, at, value, context: EMPTY_CONTEXT }, { actor: 9, counter: 4 })
-  const records = { newer: delta, ahead: mergeDotted(delta, later), done: undefined, twice: undefined }
-  const answer = { kind: 'assigned', ...head, ...dot, floor: what === 'twice' ? 2 : 0, record: records[what] } as const
+  const records = {
+    newer: delta,
+    ahead: mergeDotted(delta, later),
+    done: undefined,
+    twice: undefined,
+    unflushed: undefined,
+  }
+  const answer = {
+    kind: 'assigned',
+    ...head,
+    ...dot,
+    floor: what === 'twice' ? 2 : 0,
+    record: records[what],
+    isUnflushed: what === 'unflushed',
+  } as const
   return what === 'twice' ? [answer, answer] : [answer]
 }
 
@@ -298,27 +366,58 @@ function shownResult(result: unknown): string {
     string,
     unknown
   >
-  return JSON.stringify({ kind, receipt, record, context, beside, isReported, value, revision, expires })
+  const text = JSON.stringify({ kind, receipt, record, context, beside, isReported, value, revision, expires })
+  // Only an operation has timed the dot of a replica that has yet to flush.
+  return text.replaceAll(/("state":"silent"),"ms":\d+/g, '$1')
 }
 
-test.for([3, 1])('any calls, answers, silences and lost links, n = %i: both paths end alike', (n) => {
-  let ended = 0
-  holds(
-    fc.property(fc.array(anyEvent, { minLength: 10, maxLength: 60 }), (events) => {
-      const [quick, general] = [new Bench(true, n), new Bench(false, n)]
-      for (const event of events) {
-        for (const bench of [quick, general]) bench.run(event)
-        if (quick.isMixed || general.isMixed) return
-        expect(quick.sent.toSorted()).toEqual(general.sent.toSorted())
-        expect(quick.ended.toSorted()).toEqual(general.ended.toSorted())
-        expect(quick.coordinator.inFlight).toBe(general.coordinator.inFlight)
-        ended += quick.ended.length
-      }
-    }),
-    { numRuns: 400 },
-  )
-  expect(ended).toBeGreaterThan(300)
-})
+test.for(Object.entries(SETTINGS))(
+  'any calls, answers, silences, stalls and lost links, %s: both paths end alike',
+  ([, setting]) => {
+    let ended = 0
+    holds(
+      fc.property(fc.array(anyEvent, { minLength: 10, maxLength: 60 }), (events) => {
+        const [quick, general] = [new Bench(true, setting), new Bench(false, setting)]
+        for (const event of events) {
+          for (const bench of [quick, general]) bench.run(event)
+          if (quick.isMixed || general.isMixed) return
+          expect(quick.sent.toSorted()).toEqual(general.sent.toSorted())
+          expect(quick.ended.toSorted()).toEqual(general.ended.toSorted())
+          expect(quick.coordinator.inFlight).toBe(general.coordinator.inFlight)
+          ended += quick.ended.length
+        }
+      }),
+      { numRuns: 400 },
+    )
+    expect(ended).toBeGreaterThan(300)
+  },
+)
+
+test.for(Object.entries(SETTINGS))(
+  'each single call, %s: both paths end alike, whoever answers first and however late',
+  ([, setting]) => {
+    const calls = [...new Set(LEVELS)].flatMap((level): Event[] => {
+      const about = { timeoutMs: 5_000, level }
+      const writes = [undefined, 'held' as const, 'current' as const].map((replaces) => ({
+        ...about,
+        kind: 'assign' as const,
+        replaces,
+      }))
+      return [{ ...about, kind: 'get' }, { ...about, kind: 'put' }, ...writes]
+    })
+    for (const made of calls)
+      for (const first of IDS.keys())
+        for (const isLate of [false, true])
+          for (const what of ['done', 'unflushed'] as const) {
+            const [quick, general] = [new Bench(true, setting), new Bench(false, setting)]
+            for (const bench of [quick, general]) {
+              bench.run(made)
+              bench.answerAfter(isLate ? bench.coordinator.peers.stallMsMin : 3, what, first)
+            }
+            expect([quick.sent, quick.ended], JSON.stringify(made)).toEqual([general.sent, general.ended])
+          }
+  },
+)
 
 test('a read of a register, whatever two acceptors answer, in either order: ends as the general one does', () => {
   const all: readonly Says[] = ['done', 'newer', 'absent', 'refuses', 'ahead', 'twice']
@@ -349,7 +448,7 @@ test('a read of a register, whatever two acceptors answer, in either order: ends
 })
 
 test('a write of a key with one replica: ends on the fast path with its dot', () => {
-  const bench = new Bench(true, 1)
+  const bench = new Bench(true, { n: 1 })
   bench.run({ kind: 'assign', timeoutMs: 40 })
   bench.answerAfter(3, 'done')
   expect(bench.quick).toBe(1)
