@@ -200,7 +200,7 @@ function useJest(folder: string): void {
   writeFileSync(path.join(folder, 'package.json'), '{ "private": true }\n')
   cpSync(path.join(ROOT, 'test/real/package/jest.cjs'), path.join(folder, 'service.test.js'))
   const [, shown = ''] =
-    /^```cjs\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'docs/guide/runtimes.md'), 'utf8')) ?? []
+    /^```cjs\n([^]*?)^```$/m.exec(readFileSync(path.join(ROOT, 'docs/reference/runtimes.md'), 'utf8')) ?? []
   writeFileSync(path.join(folder, 'manual.test.js'), shown)
   const jest = fileURLToPath(import.meta.resolve('jest/bin/jest'))
   run(folder, process.execPath, [jest, '--runInBand', '--cacheDirectory', path.join(folder, 'cache')])

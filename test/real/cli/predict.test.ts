@@ -194,19 +194,21 @@ test('predict: --help has examples', async () => {
   expect((await quorate(['--help'])).stdout).toMatch(/^ {2}predict {2,}Predict/m)
 })
 
-/** The blocks of docs/tools/prediction.md: a command, and lines that it prints. */
+const MANUAL = ['tools/prediction.md', 'reference/entry-points/predict.md']
+  .map((page) => readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8'))
+  .join('\n')
+
+/** The blocks of the manual: a command, and lines that it prints. */
 const BLOCKS = Array.from(
-  readFileSync(new URL('../../../docs/tools/prediction.md', import.meta.url), 'utf8').matchAll(
-    /^```\n\$ quorate predict (.*)\n([^`]*)```$/gm,
-  ),
+  MANUAL.matchAll(/^```\n\$ quorate predict (.*)\n([^`]*)```$/gm),
   ([, command = '', lines = '']): [string, string[]] => [command, lines.trimEnd().split('\n')],
 )
 
-test('docs/tools/prediction.md: it has commands', () => {
+test('the manual: it has commands', () => {
   expect(BLOCKS.length).toBeGreaterThan(3)
 })
 
-test.for(BLOCKS)('docs/tools/prediction.md: %s prints what is said', async ([command, lines]) => {
+test.for(BLOCKS)('the manual: %s prints what is said', async ([command, lines]) => {
   const args = Array.from(command.matchAll(/'([^']*)'|(\S+)/g), ([, quoted, bare]) => quoted ?? bare ?? '')
   const { code, stdout } = await predict(...args)
   expect(code).toBe(0)

@@ -145,19 +145,21 @@ test.for([
   expect(stderr).toContain(said)
 })
 
-/** The blocks of docs/tools/quorums.md: a command, and lines that it prints. */
+const MANUAL = ['tools/quorums.md', 'reference/entry-points/quorum.md']
+  .map((page) => readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8'))
+  .join('\n')
+
+/** The blocks of the manual: a command, and lines that it prints. */
 const BLOCKS = Array.from(
-  readFileSync(new URL('../../../docs/tools/quorums.md', import.meta.url), 'utf8').matchAll(
-    /^```\n\$ quorate quorums (.*)\n([^`]*)```$/gm,
-  ),
+  MANUAL.matchAll(/^```\n\$ quorate quorums (.*)\n([^`]*)```$/gm),
   ([, command = '', lines = '']): [string, string[]] => [command, lines.trimEnd().split('\n')],
 )
 
-test('docs/tools/quorums.md: it has commands', () => {
+test('the manual: it has commands', () => {
   expect(BLOCKS.length).toBeGreaterThan(8)
 })
 
-test.for(BLOCKS)('docs/tools/quorums.md: %s prints what is said', async ([command, lines]) => {
+test.for(BLOCKS)('the manual: %s prints what is said', async ([command, lines]) => {
   const args = Array.from(command.matchAll(/'([^']*)'|(\S+)/g), ([, quoted, bare]) => quoted ?? bare ?? '')
   const { code, stdout } = await quorums(...args)
   expect(code).toBe(0)

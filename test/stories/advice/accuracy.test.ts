@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { effort } from '../../support/effort.ts'
 import { compare, TUNED, UNTUNED, verdictsOn } from './trials.ts'
 
-const PAGE = readFileSync(new URL('../../../docs/tools/advice.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../src/core/advice/README.md', import.meta.url), 'utf8')
 const TRIALS = effort({
   quick: TUNED.filter(({ name }) => name === 'three regions, 10 hot keys'),
   long: [...TUNED, ...UNTUNED],

@@ -1,4 +1,4 @@
-/** Prints the table of docs/tools/advice.md, and each cell that misses a goal. Arguments select trials by a part of their name. */
+/** Prints the table of src/core/advice/README.md, and each cell that misses a goal. Arguments select trials by a part of their name. */
 import { compare, TUNED, UNTUNED, verdictsOn } from './trials.ts'
 
 const wanted = process.argv.slice(2)

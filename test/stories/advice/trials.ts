@@ -1,4 +1,4 @@
-/** Asks for advice under a load of the benchmark, then runs each setting under that load, and compares (docs/tools/advice.md). */
+/** Asks for advice under a load of the benchmark, then runs each setting under that load, and compares (src/core/advice/README.md). */
 import type { Advice, AdvisedSetting } from '../../../src/index.ts'
 import { openLab, type Lab } from '../../../src/tools/bench/matrix/lab.ts'
 import { PROFILES } from '../../../src/tools/bench/matrix/profiles.ts'
