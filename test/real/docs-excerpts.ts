@@ -147,9 +147,12 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
     },
   ],
   'docs/operate/deployment.md': [
-    { before: `const [b] = await Promise.all(['b', 'c'].map(start))`, after: 'await shares(node, b)' },
+    { before: `const [b] = await Promise.all(['b', 'c'].map(start))`, after: 'await shares(store, b)' },
     { before: `const [, , c] = await Promise.all(['a', 'b', 'c'].map(start))`, after: 'await shares(store, c)' },
-    { before: discovering('shop', 2), after: 'await shares(node, client)' },
+    {
+      before: discovering('shop', 2),
+      after: `await shares(node, await connect({ cluster: 'shop', discover: 'shop:7101', secret }))`,
+    },
   ],
   'docs/operate/kubernetes.md': [
     {
@@ -160,10 +163,10 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
   ],
   'docs/operate/security.md': [
     {
-      before: `const [shopSecret, listen, peers] = ['the secret of the shop', { port: 7101 }, {}]`,
+      before: `const [shopSecret, listen, peers] = ['the secret of the shop', { host: '127.0.0.1', port: 7101 }, {}]`,
       after: `
-        const shop = await connect({ replicas: { a: node.url }, secret: shopSecret })
-        await shares(shop, node)
+        const shop = await connect({ replicas: { a: 'ws://127.0.0.1:7101' }, secret: shopSecret })
+        await shares(shop, store)
         await assert.rejects(shop.map('flags').set('dark', true), { code: 'QUORATE_FORBIDDEN' })`,
     },
   ],
