@@ -1,6 +1,6 @@
 /**
  * Decides what it means that a cluster has no trace of a version in a backup: the version was lost, or it was deleted and its
- * tombstone was collected. docs/operate/backups.md has the rule.
+ * tombstone was collected. docs/reference/files.md has the rule.
  */
 import type { CollectionsResult } from '../../core/ap/collection-survey.ts'
 import { presentIn, type ClusterLayout } from '../../core/model/membership/layout.ts'

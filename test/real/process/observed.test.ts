@@ -15,7 +15,7 @@ test('the recipe for OpenTelemetry: gives each call a span below that of its cal
   const exporter = new InMemorySpanExporter()
   const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
   provider.register()
-  const page = readFileSync(new URL('../../../docs/operate/monitoring.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../../docs/reference/metrics.md', import.meta.url), 'utf8')
   const [, recipe = ''] = /```ts\n(import \{ tracingChannel[^]*?)```/.exec(page) ?? []
   const file = compiledFile('../recipe.mjs')
   writeFileSync(file, transformSync(recipe, { loader: 'ts' }).code)

@@ -1,4 +1,4 @@
-/** The table "Deleted or lost" of docs/operate/backups.md, also for the cases in which 0.4.0 has run on the data. */
+/** The table "Deleted or lost" of docs/reference/files.md, also for the cases in which 0.4.0 has run on the data. */
 import { expect, test } from 'vitest'
 import { AbsentKeys, type Absence, type RestoreFacts } from '../../../../src/api/backup/absent-keys.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
