@@ -1,6 +1,6 @@
 /** Drawn mutants that change no result, by name, and why. */
 export const EQUIVALENT: Readonly<Record<string, string>> = {
-  'd8ecb96c': 'only slower: the route is worked out for each call, and is the same within a turn',
+  d8ecb96c: 'only slower: the route is worked out for each call, and is the same within a turn',
   '07367c4c': 'only slower: an operation takes the read over with both answers, and finds the key absent',
   '07b38c7f': 'a write that replaces what is held is refused in a keyspace with a type before it gets here',
   '08652eff': 'an empty list is replaced by another',

@@ -5,8 +5,15 @@ import type { BothAnswers, Question, SideAnswer } from './explorer-calls.ts'
 /** Enough for the page, which shows the last ones. */
 const WRITES_MAX = 12
 
+interface KeptWrite {
+  readonly key: string
+  view: WriteView
+  /** The only replica that has the write in the AP keyspace, until another one is seen with it. */
+  onlyOn: string | undefined
+}
+
 export class Writes {
-  #kept: { readonly key: string; readonly view: WriteView }[] = []
+  #kept: KeptWrite[] = []
   #count = 0
 
   /** Records a call if it was a write. `sides` are those of the partition when it began. */
@@ -27,7 +34,29 @@ export class Writes {
       ap: outcomeOf(about.via, both.ap),
       ...(kind !== 'merge' && { cp: outcomeOf(about.via, both.cp) }),
     }
-    this.#kept = [...this.#kept.slice(1 - WRITES_MAX), { key, view }]
+    this.#kept = [...this.#kept.slice(1 - WRITES_MAX), { key, view, onlyOn: onlyHolderOf(view, both.ap) }]
+  }
+
+  /** The keys with writes that may be on this replica alone. */
+  keysOnlyOn(id: string): readonly string[] {
+    return [...new Set(this.#kept.filter(({ onlyOn }) => onlyOn === id).map(({ key }) => key))]
+  }
+
+  /** A replica holds these values of a key in the AP keyspace. */
+  saw({ id, key }: Readonly<Record<'id' | 'key', string>>, values: readonly unknown[]): void {
+    for (const write of this.#kept) {
+      if (write.key !== key || write.onlyOn === id || !values.includes(write.view.value)) continue
+      const { loss: _, ...view } = write.view
+      Object.assign(write, { view, onlyOn: undefined })
+    }
+  }
+
+  /** The disk of a replica is destroyed, with the writes that only it had. */
+  lose(id: string): void {
+    for (const write of this.#kept) {
+      if (write.onlyOn !== id || write.view.loss !== undefined) continue
+      write.view = { ...write.view, loss: { id, afterWrite: (this.of(write.key).at(-1) as WriteView).number } }
+    }
   }
 
   of(key: string): readonly WriteView[] {
@@ -49,6 +78,15 @@ interface ResponseBody {
     readonly reached: number
     readonly replicas: Readonly<Record<string, { readonly state: string }>>
   }
+}
+
+/** A write at the level `one` also goes to the other replicas on its side of a cut, although it does not wait for them. */
+function onlyHolderOf({ via, sides, ap }: WriteView, { answer }: SideAnswer): string | undefined {
+  if (!ap.ok || ap.reached > 1) return undefined
+  const side = sides.find((ids) => ids.includes(via)) ?? []
+  const replicas = Object.keys((answer as ResponseBody).receipt?.replicas ?? {})
+  const holders = replicas.filter((id) => id === via || (ap.sentTo.includes(id) && side.includes(id)))
+  return holders.length === 1 ? holders[0] : undefined
 }
 
 function outcomeOf(via: string, { ok, status, answer }: SideAnswer): WriteOutcome {

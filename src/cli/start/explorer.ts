@@ -49,7 +49,8 @@ const STEADY_CALL_MS = 1_500
 export interface MemberChanges {
   readonly add: () => Promise<object>
   readonly remove: (id: string) => Promise<object>
-  readonly replace: (id: string) => Promise<object>
+  /** Awaits `beforeLoss` once it is certain that the replica's data will be deleted. */
+  readonly replace: (id: string, beforeLoss: () => Promise<void>) => Promise<object>
 }
 
 export class Explorer implements Stage {
@@ -131,9 +132,22 @@ export class Explorer implements Stage {
 
   /** Replaces a replica's process with an empty one, as after a lost machine. Throws like `add`. */
   async replace(id: string): Promise<object> {
-    const replaced = await this.#change(() => this.#changes.replace(id))
+    const replaced = await this.#change(() => this.#changes.replace(id, () => this.#noteLoss(id)))
     this.emit({ kind: 'replaced', replica: id })
     return replaced
+  }
+
+  /** Marks the writes that no other replica has as lost. */
+  async #noteLoss(lost: string): Promise<void> {
+    const others = Object.entries(this.supervisor.status).filter(([id]) => id !== lost)
+    const signal = AbortSignal.timeout(STEADY_CALL_MS)
+    for (const key of this.#writes.keysOnlyOn(lost))
+      for (const [id, { http }] of others) {
+        const copy = await copyAt(http, this.#names.keyspaces.ap, key, signal)
+        this.#writes.saw({ id, key }, copy?.values ?? [])
+      }
+    this.#writes.lose(lost)
+    this.#copies.delete(lost)
   }
 
   async #change(make: () => Promise<object>): Promise<object> {
@@ -260,15 +274,16 @@ export class Explorer implements Stage {
 
   async #poll(reports: ReadonlyMap<string, Report>, signal: AbortSignal): Promise<void> {
     for (const [id, { groups }] of reports) this.#notice(id, groups)
-    const { keyspaces } = this.#names
+    const [{ keyspaces }, key] = [this.#names, this.key]
     await Promise.all(
       Object.entries(this.supervisor.status).map(async ([id, { state, http }]) => {
         if (state !== 'running') return
         const [ap, cp] = await Promise.all([
-          copyAt(http, keyspaces.ap, this.key, signal),
-          copyAt(http, keyspaces.cp, this.key, signal),
+          copyAt(http, keyspaces.ap, key, signal),
+          copyAt(http, keyspaces.cp, key, signal),
         ])
         if (ap !== undefined || cp !== undefined) this.#copies.set(id, { ap, cp })
+        this.#writes.saw({ id, key }, ap?.values ?? [])
       }),
     )
   }

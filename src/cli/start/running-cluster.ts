@@ -74,7 +74,7 @@ export class RunningCluster {
     const changes: MemberChanges = {
       add: () => this.#add(client, names),
       remove: (id) => this.#remove(client, id, names),
-      replace: (id) => this.#replace(client, id),
+      replace: (id, beforeLoss) => this.#replace(client, id, beforeLoss),
     }
     const explorer = new Explorer(this.#supervisor, names, changes, {
       observer: client,
@@ -128,7 +128,7 @@ export class RunningCluster {
   }
 
   /** Kills a replica's process, deletes its data, and starts an empty replacement. Can be repeated after a failure. */
-  async #replace(client: Client, id: string): Promise<object> {
+  async #replace(client: Client, id: string, beforeLoss: () => Promise<void>): Promise<object> {
     const { plan, lost, next } = planReplacing(this.#plan, id)
     const away = client.members().find((member) => member.id !== id && member.state !== 'reachable')
     if (away !== undefined) {
@@ -139,6 +139,7 @@ export class RunningCluster {
     }
     await keepPlan(plan)
     this.#supervisor.plan = plan
+    await beforeLoss()
     await this.#supervisor.replace(next)
     await removeFile(lost.dataDir)
     return { id, process: next.process }

@@ -68,6 +68,8 @@ export interface WriteView {
   /** The sides of the partition at that time. */
   readonly sides: readonly (readonly string[])[]
   readonly ap: WriteOutcome
+  /** Set if the only copy in the AP keyspace was destroyed: its replica, and the number of the key's latest write at that time. */
+  readonly loss?: { readonly id: string; readonly afterWrite: number }
   /** Omitted for a merge: a CP keyspace has no siblings. */
   readonly cp?: WriteOutcome
 }

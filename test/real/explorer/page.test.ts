@@ -1,12 +1,48 @@
 /**
  * The explorer in a real browser, over real processes: cut with the mouse, write on both sides, heal, and see it merge.
  */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { freePlace, Started, type Place } from '../../support/cli.ts'
 import { openBrowser, type Window, type Windows } from './browser.ts'
 import { OVERFLOWING, PALE } from './legible.ts'
 import { PATIENTLY, until } from '../../support/patience.ts'
 import { needs } from '../../support/machine.ts'
+
+test(
+  'the only machine of an accepted write is lost: the page says so, and keeps that as replicas are added',
+  needs('Chromium'),
+  async () => {
+    const place = await freePlace()
+    const started = new Started(place.args)
+    const windows = await openBrowser()
+    onTestFinished(async () => {
+      await windows.close()
+      await started.stop('SIGTERM')
+      place.remove()
+    })
+    await started.event('started')
+    const window = await windows.open(`http://127.0.0.1:${place.port}/`)
+    const shows = (id: string, words: string): Promise<void> =>
+      until(async () => (await window.page.innerText(id)).includes(words))
+    await shows('#health', 'All 3')
+    await window.write('a', 'pear')
+    await window.choose('Replica b', 'Cut b off')
+    await shows('#health', '2 links')
+    await window.write('b', 'lemon')
+    await window.write('a', 'plum')
+    await window.choose('Replica b', 'Lose its machine, and replace it')
+    await shows('#ap-summary', '“lemon” is lost: only b had it')
+    expect((await window.outcome('plum via a')).ap).toBe('accepted')
+    const history = await window.outcome('lemon via b')
+    expect(history.ap).toBe('accepted, then lost with b')
+    await window.page.click('#heal')
+    await shows('#ap-summary', 'Every replica holds “plum”')
+    await shows('#health', 'All 3')
+    await window.page.getByRole('button', { name: 'Add a replica' }).click()
+    await shows('#health', 'All 4')
+    expect(await window.outcome('lemon via b')).toEqual(history)
+  },
+)
 
 describe('explorer', needs('Chromium'), () => {
   let place: Place

@@ -7,16 +7,15 @@ import { el, show, svg } from './dom.js'
 /**
  * @param {HTMLElement} list
  * @param {PlayView} play
- * @param {number} count how many replicas there are
  */
-export function showLane(list, { writes }, count) {
+export function showLane(list, { writes }) {
   const isNew = show(list, writes, () => {
     if (writes.length === 0) return [el('li', { class: 'nothing' }, 'Writes appear here.')]
     return writes.map((write, index) => {
-      const cut = cutWords(write, count)
+      const cut = cutWords(write)
       const before = writes[index - 1]
-      const isFirst = before === undefined || cutWords(before, count) !== cut
-      return entry(write, { cut, isFirst, count })
+      const isFirst = before === undefined || cutWords(before) !== cut
+      return entry(write, { cut, isFirst })
     })
   })
   if (isNew) list.scrollLeft = list.scrollWidth
@@ -24,9 +23,9 @@ export function showLane(list, { writes }, count) {
 
 /**
  * @param {WriteView} write
- * @param {{ cut: string, isFirst: boolean, count: number }} about
+ * @param {{ cut: string, isFirst: boolean }} about
  */
-function entry(write, { cut, isFirst, count }) {
+function entry(write, { cut, isFirst }) {
   const { via, value, kind, ap, cp } = write
   return el(
     'li',
@@ -38,7 +37,7 @@ function entry(write, { cut, isFirst, count }) {
       el('span', { class: 'value' }, kind === 'merge' ? 'merge' : value),
       ` via ${via}`,
     ),
-    outcome('AP', ap, { write, count }),
+    outcome('AP', ap, write),
     cp === undefined
       ? el(
           'span',
@@ -46,17 +45,17 @@ function entry(write, { cut, isFirst, count }) {
           el('span', { class: 'hidden' }, 'CP: '),
           el('span', { class: 'words' }, 'nothing to merge'),
         )
-      : outcome('CP', cp, { write, count }),
+      : outcome('CP', cp, write),
   )
 }
 
 /**
  * @param {string} name
  * @param {WriteOutcome} came
- * @param {{ write: WriteView, count: number }} about
+ * @param {WriteView} write
  */
-function outcome(name, came, { write, count }) {
-  const [tone, words] = wordsOf(name, came, { write, count })
+function outcome(name, came, write) {
+  const [tone, words] = wordsOf(name, came, write)
   return el(
     'span',
     { class: `outcome ${tone}` },
@@ -69,14 +68,13 @@ function outcome(name, came, { write, count }) {
 /**
  * @param {string} name
  * @param {WriteOutcome} came
- * @param {{ write: WriteView, count: number }} about
+ * @param {WriteView} write
  * @returns {['accepted' | 'refused' | 'unknown', string]}
  */
-function wordsOf(
-  name,
-  { ok, isAnswered, outcome: what, reached, required },
-  { write: { via, sides, kind, value }, count },
-) {
+function wordsOf(name, { ok, isAnswered, outcome: what, reached, required }, { via, sides, kind, value, loss }) {
+  // The replicas of that time, so that one that is added later does not change the history.
+  const count = sides.flat().length
+  if (loss !== undefined && name === 'AP') return ['refused', `accepted, then lost with ${loss.id}`]
   if (ok) {
     const isAlone = sides.find((side) => side.includes(via))?.length === 1 && count > 1
     if (kind === 'merge') return ['accepted', `merged: ${value}`]
@@ -105,9 +103,9 @@ function mark(tone, value) {
 /**
  * Names the replicas that were cut off; empty if none was.
  * @param {WriteView} write
- * @param {number} count
  */
-function cutWords({ sides }, count) {
+function cutWords({ sides }) {
+  const count = sides.flat().length
   if (sides.length < 2) return ''
   const apart = sides.filter((side) => 2 * side.length <= count)
   if (apart.length === sides.length) return 'no side has a majority'

@@ -70,7 +70,7 @@ function showState(next) {
   if (play === undefined) return
   story.show(play.story)
   traffic.show(play)
-  showLane(byId('lane'), play, replicas.length)
+  showLane(byId('lane'), play)
   showSummary(next, () => void call('merge'))
   showVia()
   showCopies(next)

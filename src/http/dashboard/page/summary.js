@@ -10,7 +10,8 @@ import { textsOf } from './values.js'
  * @param {() => void} merge
  */
 export function showSummary(state, merge) {
-  const ap = apWords(state)
+  const held = apWords(state)
+  const ap = { ...held, words: `${lossWords(state.play)}${held.words}` }
   const cp = cpWords(state)
   show(byId('ap-summary'), ap, () => [
     // The space is gone where the button begins a line.
@@ -18,6 +19,19 @@ export function showSummary(state, merge) {
     ap.isMergeable && el('button', { type: 'button', 'data-key': 'merge', onclick: merge }, 'Merge them'),
   ])
   show(byId('cp-summary'), cp, () => [cp])
+}
+
+/**
+ * Names the writes that were lost with a disk, until the next write.
+ * @param {PlayView | undefined} play
+ */
+function lossWords(play) {
+  const writes = play?.writes ?? []
+  const { id, afterWrite } = writes.findLast(({ loss }) => loss !== undefined)?.loss ?? {}
+  if (id === undefined || writes.at(-1)?.number !== afterWrite) return ''
+  const lost = writes.filter(({ loss }) => loss?.afterWrite === afterWrite)
+  const [is, it] = lost.length === 1 ? ['is', 'it'] : ['are', 'them']
+  return `${listOf(lost.map(({ value = '' }) => value))} ${is} lost: only ${id} had ${it}, and its disk is gone. That is the price of a write that waits for one replica. `
 }
 
 /** @param {ClusterState} state */
@@ -32,9 +46,10 @@ function apWords({ replicas, play }) {
   }
   if (sets.size > 1) {
     if (!isCut) return plain('The replicas hold different values, and are exchanging them.')
-    const isBoth = new Set(play?.writes.flatMap((write) => sideOfWrite(play, write))).size > 1
+    const sides = new Set(play?.writes.flatMap((write) => sideOfWrite(play, write))).size
+    if (sides === 0) return plain('The replicas hold different values, and exchange them once the network heals.')
     return plain(
-      isBoth
+      sides > 1
         ? 'Both sides accepted writes, so the replicas hold different values. No write is lost: once the network heals, every replica gets all of them.'
         : 'One side accepted a write. The other side gets it once the network heals, and can still write.',
     )
@@ -52,7 +67,7 @@ function apWords({ replicas, play }) {
  * @param {WriteView} write
  */
 function sideOfWrite(play, write) {
-  if (!write.ap.ok || !isOfNow(write, play)) return []
+  if (!write.ap.ok || write.loss !== undefined || !isOfNow(write, play)) return []
   return [play.sides.findIndex((side) => side.includes(write.via))]
 }
 
