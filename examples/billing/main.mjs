@@ -1,7 +1,7 @@
 /**
  * An order is placed twice, in two regions that cannot reach each other. Is the customer billed twice?
  *
- * In an AP keyspace with R = W = 1 each region looks at its own copy, finds nothing, and bills. In a CP keyspace the region
+ * In an AP map with R = W = 1 each region looks at its own copy, finds nothing, and bills. In a CP map the region
  * without a majority refuses, and the others bill once. Run it: `node main.mjs`
  */
 import assert from 'node:assert/strict'
@@ -52,8 +52,9 @@ function healed(/** @type {string} */ id) {
   })
 }
 
-for (const order of [orderEventually, orderOnce])
-  console.log('before the partition, order 1:', await order('a', 'order 1'))
+console.log('An AP map answers from the nearest copy. A CP map asks a majority of the three regions.')
+console.log('AP: before the partition, us-east says', await orderEventually('a', 'order 1'))
+console.log('CP: before the partition, us-east says', await orderOnce('a', 'order 1'))
 charges.length = 0
 
 console.log('us-east is cut off from us-west and eu; the customer clicks, and clicks again in another region')
@@ -65,7 +66,8 @@ console.log('CP: us-east says', await orderOnce('a', 'order 2'))
 console.log('CP: us-west says', await orderOnce('b', 'order 2'))
 
 await healed('a')
-console.log('healed, and the customer clicks in us-east once more:', await orderOnce('a', 'order 2'))
+console.log('the network heals, and the customer clicks in us-east once more')
+console.log('CP: us-east says', await orderOnce('a', 'order 2'))
 const once = charges.splice(0)
 
 const both = await cluster.node('a').map('orders-ap').details('order 2', { level: 'all' })
@@ -75,4 +77,4 @@ assert.deepEqual(eventually, ['order 2 by us-east', 'order 2 by us-west'])
 assert.deepEqual(new Set(both.siblings), new Set(['us-east', 'us-west']))
 assert.deepEqual(once, ['order 2 by us-west'])
 await cluster.close()
-console.log('checked: billed twice in the AP keyspace, once in the CP keyspace')
+console.log('checked: billed twice with the AP map, once with the CP map')

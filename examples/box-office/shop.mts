@@ -8,11 +8,20 @@ export const SEATS = ['1A', '1B', '1C', '2A', '2B', '2C']
 /** One replica is enough, so both sides of a partition go on. */
 const ANYWHERE = { r: 1, w: 1 }
 
-/** Keeps every buyer of a seat, in the same order everywhere. The first one gets it. */
-const union = (siblings: string[][]): string[] => [...new Set(siblings.flat())].toSorted()
+interface Sale {
+  readonly customer: string
+  /** By the clock of the process that made the sale. */
+  readonly atMs: number
+}
+
+/** Keeps every sale of a seat, in the same order everywhere. The earliest buyer gets the seat. */
+function union(siblings: Sale[][]): Sale[] {
+  const sales = siblings.flat().toSorted((a, b) => a.atMs - b.atMs || (a.customer < b.customer ? -1 : 1))
+  return sales.filter(({ customer }, at) => sales.findIndex((sale) => sale.customer === customer) === at)
+}
 
 export class Shop extends EventEmitter<{ change: [] }> {
-  readonly #seats: Record<Mode, ReplicatedMap<string[]>>
+  readonly #seats: Record<Mode, ReplicatedMap<Sale[]>>
   readonly #carts: SetKeyspace<string>
   readonly #refunds: SetKeyspace<string>
   readonly #visits: CounterKeyspace
@@ -23,8 +32,8 @@ export class Shop extends EventEmitter<{ change: [] }> {
   constructor(store: Store) {
     super()
     this.#seats = {
-      ap: store.map<string[]>('seats-ap', { r: 1, w: 1, resolve: union }),
-      cp: store.map<string[]>('seats-cp', { mode: 'cp' }),
+      ap: store.map<Sale[]>('seats-ap', { r: 1, w: 1, resolve: union }),
+      cp: store.map<Sale[]>('seats-cp', { mode: 'cp' }),
     }
     this.#carts = store.map<string>('carts', { type: 'set', ...ANYWHERE })
     this.#refunds = store.map<string>('refunds', { type: 'set', ...ANYWHERE })
@@ -43,8 +52,8 @@ export class Shop extends EventEmitter<{ change: [] }> {
   /** Runs until the store closes. Every process makes double sales good, which is safe since refunds are a set. */
   async follow(mode: Mode): Promise<void> {
     for await (const { key: seat, value: [owner, ...others] = [] } of this.#seats[mode].watch()) {
-      this.#owners[mode].set(seat, owner)
-      for (const customer of others) await this.#refunds.add(`${mode}/${customer}`, seat)
+      this.#owners[mode].set(seat, owner?.customer)
+      for (const { customer } of others) await this.#refunds.add(`${mode}/${customer}`, seat)
       this.emit('change')
     }
   }
@@ -65,8 +74,8 @@ export class Shop extends EventEmitter<{ change: [] }> {
   async buy(customer: string, mode: Mode): Promise<string[]> {
     const bought: string[] = []
     for (const seat of await this.#carts.get(customer)) {
-      const [owner] = await this.#seats[mode].update(seat, (buyers) => buyers ?? [customer])
-      if (owner === customer) bought.push(seat)
+      const [owner] = await this.#seats[mode].update(seat, (sales) => sales ?? [{ customer, atMs: Date.now() }])
+      if (owner?.customer === customer) bought.push(seat)
       await this.#carts.remove(customer, seat)
       this.emit('change')
     }

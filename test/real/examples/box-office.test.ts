@@ -57,29 +57,33 @@ test('a request to a process whose store has yet to open: gets 503', async () =>
   expect((await fetch(`http://127.0.0.1:${port}/`)).status).toBe(503)
 })
 
-test.for([1280, 390])('at %i px: AP sells twice and refunds, and CP refuses', needs('Chromium'), async (width) => {
-  const browser = await chromium.launch({ executablePath: chromiumPath ?? '', args: ARGS })
-  onTestFinished(() => browser.close())
-  const page = await browser.newPage({ viewport: { width, height: 860 } })
-  await page.goto(await started())
-  const [alice, bob] = [page.frameLocator('[title=Alice]'), page.frameLocator('[title=Bob]')]
-  await alice.getByText('€40').waitFor()
-  await page.getByRole('button', { name: 'Cut' }).click()
-  await page.getByText('a is alone').waitFor()
-  for (const customer of [alice, bob]) {
-    await buy(customer, '1A')
-    await customer.getByText('You bought 1A').waitFor()
-  }
-  await page.getByLabel('CP').check()
-  await buy(alice, '1A')
-  await alice.getByText('too few replicas').waitFor()
-  await buy(bob, '1A')
-  await bob.getByText('You bought 1A').waitFor()
-  for (const frame of page.frames())
-    expect(await frame.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
-  await page.getByRole('button', { name: 'Heal' }).click()
-  await alice.getByRole('button', { name: '1A Bob' }).waitFor()
-  await page.getByLabel('AP').check()
-  await bob.getByText('1A was sold twice').waitFor()
-  await bob.getByRole('button', { name: '1A Alice' }).waitFor()
-})
+test.for([1280, 390])(
+  'at %i px: AP sells twice and refunds the later buyer, and CP refuses',
+  needs('Chromium'),
+  async (width) => {
+    const browser = await chromium.launch({ executablePath: chromiumPath ?? '', args: ARGS })
+    onTestFinished(() => browser.close())
+    const page = await browser.newPage({ viewport: { width, height: 860 } })
+    await page.goto(await started())
+    const [alice, bob] = [page.frameLocator('[title=Alice]'), page.frameLocator('[title=Bob]')]
+    await alice.getByText('€40').waitFor()
+    await page.getByRole('button', { name: 'Cut' }).click()
+    await page.getByText('a is alone').waitFor()
+    for (const customer of [bob, alice]) {
+      await buy(customer, '1A')
+      await customer.getByText('You bought 1A').waitFor()
+    }
+    await page.getByLabel('CP').check()
+    await buy(alice, '1A')
+    await alice.getByText('too few replicas').waitFor()
+    await buy(bob, '1A')
+    await bob.getByText('You bought 1A').waitFor()
+    for (const frame of page.frames())
+      expect(await frame.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
+    await page.getByRole('button', { name: 'Heal' }).click()
+    await alice.getByRole('button', { name: '1A Bob' }).waitFor()
+    await page.getByLabel('AP').check()
+    await alice.getByText('1A was sold twice').waitFor()
+    await alice.getByRole('button', { name: '1A Bob' }).waitFor()
+  },
+)
