@@ -91,12 +91,11 @@ async function main(): Promise<number> {
 }
 
 /** Writes the picture, and says what else there is. Returns whether it was written. */
-async function concludeHeadline([section]: readonly Section[]): Promise<boolean> {
-  const [plot] = section?.plots ?? []
-  if (plot === undefined || !(await isSaved(PICTURE, pictureFile(plot)))) return false
+async function concludeHeadline(sections: readonly Section[]): Promise<boolean> {
+  if (!(await isSaved(PICTURE, pictureFile(sections)))) return false
   const suite = PARTS.filter(({ byDefault }) => byDefault).map(({ name }) => name)
   const lines = [
-    `The picture of latency against staleness is in ${PICTURE}.`,
+    `The picture of both tables is in ${PICTURE}.`,
     `The whole suite takes about 20 minutes: npm run bench -- --only ${suite.join(',')}`,
     'Your own settings, and further parts: npm run bench -- --help',
   ]

@@ -23,10 +23,10 @@ export async function withHeadline(page: string, quorate: Quorate): Promise<{ pa
     HeadlineResult & HomeResult
   >
   const [first = [], second = []] = report.sections.map(({ rows }) => rows.map(({ figures }) => figures))
-  const settings = headlineSection(first)
+  const [settings, home] = [headlineSection(first), homeSection(second)]
   return {
-    page: withBlock(withBlock(page, 'headline', settings), 'home region', homeSection(second)),
-    picture: (settings.plots ?? []).map(pictureFile).join(''),
+    page: withBlock(withBlock(page, 'headline', settings), 'home region', home),
+    picture: pictureFile([settings, home]),
   }
 }
 

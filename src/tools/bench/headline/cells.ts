@@ -9,6 +9,10 @@ export function msText(us: number): string {
   return us < 1000 ? '<1' : (us / 1000).toFixed(0)
 }
 
+export function msBar(us: number): { readonly value: number; readonly text: string } {
+  return { value: us, text: `${msText(us)} ms` }
+}
+
 export function timesText({ samples, p50Us, p99Us }: Latencies): string {
   if (samples === 0) return 'none'
   return `${msText(p50Us)} / ${hasPercentile(samples, 0.99) ? msText(p99Us) : TOO_FEW} ms`

@@ -2,8 +2,9 @@
 import type { MapOptions } from '../../../api/maps/map.ts'
 import { withWorlds } from '../../virtual/world.ts'
 import { optionsText } from '../matrix/settings.ts'
+import type { Bars } from '../report/bars.ts'
 import type { Section } from '../report/section.ts'
-import { failuresIn, msText, servedText, timesText, unfinishedIn } from './cells.ts'
+import { failuresIn, msBar, msText, servedText, timesText, unfinishedIn } from './cells.ts'
 import { servedDespite, visitsOf, type Plan, type Served, type Times, type Visits } from './trial.ts'
 
 const SIDES = ['dublin', 'virginia'] as const
@@ -72,6 +73,31 @@ export function homeSection(results: readonly HomeResult[]): Section {
       `The mean call from Dublin and from Virginia takes ${results.map((result) => `${meansOf(result)} ms (${result.name})`).join(', ')}.`,
       'With a home region, every read sees every acknowledged write, wherever either was made. The price is that Virginia waits for Dublin in each call, and stops without it. If all disks in Dublin are lost, so are the writes that were still on their way.',
     ],
+    bars: barsOf(results),
     failures: failuresIn(results),
   }
+}
+
+function barsOf(results: readonly HomeResult[]): Bars {
+  const [{ roundTripsMs }] = results as readonly [HomeResult]
+  return {
+    title: 'A quorum set moves that cost out of a home region',
+    about: `Three processes in Dublin and three in Virginia, ${roundTripsMs[1]} ms apart. No read is stale. Times are means of reads and writes.`,
+    columns: [
+      { title: 'a call from Dublin takes', unit: 'ms' },
+      { title: 'a call from Virginia takes', unit: 'ms' },
+    ],
+    remarks: 'Dublin, if cut off',
+    rows: results.map(({ name, options, byZone, whileCut: { dublin } }) => ({
+      name: labelOf(name, options),
+      bars: SIDES.map((side) => msBar((byZone[side] as Times).meanUs)),
+      remark: servedText(dublin),
+      isPrice: dublin.reads < 1 || dublin.writes < 1,
+    })),
+  }
+}
+
+function labelOf(name: string, options: MapOptions<number>): string {
+  if ('write' in options) return `write: ${options.write}`
+  return 'r' in options ? `best counts: R = ${options.r}, W = ${options.w}` : name
 }

@@ -1,9 +1,9 @@
 /** The headline of the benchmark: a table and a picture of what six settings cost and give, and the table of home-region.ts. */
 import type { MapOptions } from '../../../api/maps/map.ts'
 import { withWorlds, type RunWorld } from '../../virtual/world.ts'
-import type { Plot } from '../report/plot.ts'
+import type { Bars } from '../report/bars.ts'
 import type { Part, Section } from '../report/section.ts'
-import { failuresIn, msText, servedText, timesText, unfinishedIn } from './cells.ts'
+import { failuresIn, msBar, msText, servedText, timesText, unfinishedIn } from './cells.ts'
 import { homeSection, homeSettings, homeTrial, type HomeResult } from './home-region.ts'
 import {
   ATLANTIC,
@@ -125,7 +125,7 @@ export function headlineSection(results: readonly HeadlineResult[]): Section {
       'Only CP rules out that two conflicting updates both succeed.',
       'The last two columns show the worst choice of replica. In a fleet with discovery, fast reads fail on the minority side too, unless they name the level `one`.',
     ],
-    plots: [pictureOf(title, results)],
+    bars: barsOf(title, results),
     failures: failuresIn(results),
   }
 }
@@ -135,26 +135,26 @@ function staleText({ isStrict, staleReads, read }: Visits): string {
   return `${Number(((100 * staleReads) / Math.max(1, read.samples)).toPrecision(2))} %`
 }
 
-function pictureOf(regions: string, results: readonly HeadlineResult[]): Plot {
-  const series = (name: string, goesOn: boolean): Plot['series'][number] => ({
-    name,
-    style: 'points',
-    points: results
-      .filter(({ withReplicaDown: { reads, writes } }) => (reads === 1 && writes === 1) === goesOn)
-      .map(({ name: label, requestUs, staleReads, read }) => ({
-        x: requestUs / 1000,
-        y: staleReads / Math.max(1, read.samples),
-        label: label.replace(/:.*/, ''),
-      })),
-  })
+function barsOf(regions: string, results: readonly HeadlineResult[]): Bars {
   return {
-    title: `Latency against staleness: ${regions}`,
-    about: 'Each point is a setting. Further left is faster, and further down is fresher.',
-    x: { label: 'mean time of a request', scale: 'linear', unit: 'ms' },
-    y: { label: 'stale reads', scale: 'linear', unit: 'share' },
-    series: [
-      series('works while a replica is down', true),
-      series('reads or writes can fail while a replica is down', false),
+    title: 'A fresh read costs a round trip, in the read or in the write',
+    about: `Three copies, in ${regions}. A write waits for W of them, and a read for R. Times are medians.`,
+    columns: [
+      { title: 'a read takes', unit: 'ms' },
+      { title: 'a write takes', unit: 'ms' },
+      { title: 'stale reads', unit: 'share' },
     ],
+    remarks: 'while a replica is down',
+    rows: results.map((result) => {
+      const { name, read, write, staleReads, withReplicaDown } = result
+      const stale = { value: staleReads / Math.max(1, read.samples), text: staleText(result) }
+      const isPrice = withReplicaDown.reads < 1 || withReplicaDown.writes < 1
+      return {
+        name,
+        bars: [msBar(read.p50Us), msBar(write.p50Us), stale],
+        remark: servedText(withReplicaDown),
+        isPrice,
+      }
+    }),
   }
 }

@@ -1,6 +1,7 @@
 /**
  * The report as one HTML file that needs nothing from outside: every table, and the charts as SVG.
  */
+import { BARS_STYLE, barsSvg } from './bars.ts'
 import { GRID_STYLE, gridHtml } from './grid.ts'
 import { escaped, PLOT_STYLE, plotSvg } from './plot-svg.ts'
 import type { Plot } from './plot.ts'
@@ -48,7 +49,7 @@ type Anchors = ReadonlyMap<string, string>
 /** The first section opens the page, the advice ends it, and the others are folded. */
 export function htmlReport(sections: readonly Section[], about: PageAbout): string {
   const meta = '<meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">'
-  const head = `<!doctype html><html lang="en">${meta}<title>quorate bench</title><style>${STYLE}${GRID_STYLE}${PLOT_STYLE}</style>`
+  const head = `<!doctype html><html lang="en">${meta}<title>quorate bench</title><style>${STYLE}${GRID_STYLE}${PLOT_STYLE}${BARS_STYLE}</style>`
   const failures = sections.flatMap((section) => section.failures ?? [])
   const alarm = failures.map((text) => `<p class="failed">${escaped(text)}</p>`).join('')
   const anchors: Anchors = new Map(sections.map(({ title }, at) => [title, `s${at}`]))
@@ -69,10 +70,13 @@ export function htmlReport(sections: readonly Section[], about: PageAbout): stri
   return `${head}<body><main>${body.join('')}</main></body></html>\n`
 }
 
-/** A picture as an SVG file, with the colours that it has in the page. */
-export function pictureFile(plot: Plot): string {
+/** The bar charts of these sections as one SVG file, with the colours that they have in the page. */
+export function pictureFile(sections: readonly Section[]): string {
   const colours = `svg{${LIGHT};background:var(--card)}@media (prefers-color-scheme:dark){svg{${DARK}}}`
-  return plotSvg(plot).replace('</svg>', `<style>${colours}${PLOT_STYLE}</style></svg>\n`)
+  return barsSvg(sections.flatMap(({ bars }) => bars ?? [])).replace(
+    '</svg>',
+    `<style>${colours}${PLOT_STYLE}${BARS_STYLE}</style></svg>\n`,
+  )
 }
 
 function aboutHtml({ command, at, facts }: PageAbout): string {
@@ -100,7 +104,7 @@ function linked(text: string, anchors: Anchors): string {
 }
 
 function contents(section: Section, anchors: Anchors): string {
-  const { lead = [], notes, plots = [], more } = section
+  const { lead = [], notes, plots = [], bars, more } = section
   const large = plots.filter(({ small }) => small !== true).map(figureHtml)
   const small = plots.filter((plot) => plot.small === true).map((plot) => plotSvg(plot))
   const grid = small.length === 0 ? '' : `<div class="row">${small.join('')}</div>`
@@ -111,6 +115,7 @@ function contents(section: Section, anchors: Anchors): string {
     continuedHtml(section),
     ...notesHtml(notes),
     more === undefined ? '' : moreHtml(more),
+    bars === undefined ? '' : `<figure>${barsSvg([bars])}</figure>`,
     ...large,
     grid,
   ].join('')

@@ -1,6 +1,7 @@
 /**
  * The output of a part of the benchmark: human-readable rows, and the same rows with every figure for programs.
  */
+import type { Bars } from './bars.ts'
 import type { Plot } from './plot.ts'
 import type { Progress } from './progress.ts'
 
@@ -128,6 +129,8 @@ export interface Section {
   readonly opening?: readonly Plot[]
   /** Pictures for the page alone; none by default. */
   readonly plots?: readonly Plot[]
+  /** Its main figures as a bar chart, for the page and for README. */
+  readonly bars?: Bars
   /** Whether the last column is of words. */
   readonly endsInWords?: true
   /** Whether it is too much for a terminal: only files have it. */
