@@ -28,7 +28,7 @@ const SOURCES = ['src', 'test', 'bench', 'scripts'].flatMap((folder) =>
     path.posix.join(folder, file.replaceAll(path.sep, '/')),
   ),
 )
-const READMES = SOURCES.filter((file) => /^src\/.*README\.md$/.test(file))
+const READMES = SOURCES.filter((file) => file.endsWith('/README.md'))
 const textOf = (page: string): string => readFileSync(path.join(ROOT, page), 'utf8')
 
 /** The `ts` and `js` blocks of each page. Of the internals only excerpts are programs. */
