@@ -3,6 +3,9 @@
  *
  * For each position this side offers its records, wants the peer's, or both. If the records of one position do not fit
  * into a message, the next message continues within that position.
+ *
+ * A transfer has three steps. `take` selects positions. Once the local records are read, `taken` learns how many of them
+ * fit into the message. Once the peer has answered, `again` queues the wanted positions that its answer has left out.
  */
 import type { RangeList } from '../model/hash-tree/session-message.ts'
 
@@ -20,8 +23,9 @@ interface Entry {
 export interface TransferPositions {
   readonly copies: number
   readonly entries: readonly Entry[]
-  /** The positions to offer, and the number of records to skip in the first one. */
+  /** The positions to offer, as flat pairs of partition and position. */
   readonly offers: readonly number[]
+  /** The number of this side's records to skip at the first of them. */
   readonly skip: number
 }
 
@@ -41,7 +45,7 @@ export class TransferQueue {
     return this.#entries.map(({ partition }) => partition)
   }
 
-  /** Adds the positions at which two lists differ, up to the end of `own`, and returns their number. */
+  /** Adds the positions at which two lists differ, up to the end of `own`, and returns their number. The lists are flat pairs of position and hash. */
   compare(copies: number, own: RangeList, their: RangeList): number {
     const before = this.#entries.length
     const { partition } = own
@@ -74,7 +78,8 @@ export class TransferQueue {
 
   /**
    * The offer covers `done` positions and `skip` records of the next one, and the rest is queued again. Returns the wanted positions
-   * that go into the same message, so the peer does not send back what it just received.
+   * for the same message, as flat pairs like `offers`. A position is wanted in the message that completes its offer, so the peer can
+   * leave out of its answer the records that it has just received.
    */
   taken(
     { entries }: TransferPositions,

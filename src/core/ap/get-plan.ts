@@ -21,7 +21,7 @@ export interface GetResult {
   readonly receipt: Receipt
   /** With `precedesWrite`: whether a replica that was repaired holds a write which the record lacks. */
   readonly isOutrun?: boolean
-  /** For a `PrecedingRead`: whether the replicas that answered are no read quorum. */
+  /** For the read before a write (preceding-read.ts): whether the replicas that answered are no read quorum. */
   readonly isPartial?: boolean
 }
 
@@ -37,10 +37,14 @@ export interface GetPlan {
   readonly preferred: number
   /** What the caller's session has seen, which the result must include (session-check.ts). */
   readonly atLeast: CausalContext | undefined
+  /** What tells whether `atLeast` may have been lost or collected since, so that no replica can return it. */
   readonly exposedIn?: Exposure | undefined
   /** Whether a write will build on the result, as in an update. Repaired replicas then report their other versions. */
   readonly precedesWrite?: boolean | undefined
-  /** Positions whose answers are needed besides the quorum, for as long as they can be reached. */
+  /**
+   * Positions whose answers an update needs besides the quorum, for as long as they can be reached: the former orderer of a
+   * key that is moving, and a replica that has refused the last attempt.
+   */
   readonly awaited?: number
   /** Whether the read fails unless this process knows that a fleet has not replaced the key's replicas. */
   readonly needsLayout?: boolean

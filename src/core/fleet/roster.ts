@@ -5,8 +5,10 @@ import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 import type { RequestFacts } from '../reconfiguration/change-requests.ts'
 
 /**
- * For how long a member has been away. `late`: for two heartbeats. `closed`: it has said goodbye. `silent`: for `silentMs`.
- * `gone`: for minutes, or for half a minute if discovery has dropped it.
+ * For how long a member has been unreachable. `missed`: only briefly. `late`: for two heartbeats. `closed`: it has said goodbye.
+ * `silent`: for `silentMs`. `gone`: for minutes, or for half a minute if discovery has dropped it.
+ *
+ * This is what one member observes. `Member.isMissed` is what the layout has recorded about a member that was left out.
  */
 export type Attendance = 'up' | 'missed' | 'late' | 'closed' | 'silent' | 'gone'
 
@@ -17,7 +19,10 @@ export interface FleetFacts extends RequestFacts {
   readonly refusing: MemberSet
   /** The members that have just joined a running cluster, and may belong to a release that crashes. */
   readonly young: MemberSet
-  /** Whether the platform has evidently accepted a new release, since it stops more members than it does unconditionally. */
+  /**
+   * Whether the platform has evidently accepted a new release. Kubernetes stops up to a quarter of the pods before any new one is
+   * ready, so this is true once more than that share have stopped.
+   */
   readonly isRollout: boolean
   /** Whether members that were stopped together have had time to say so. */
   readonly isCalm: boolean
@@ -64,23 +69,32 @@ export class Roster {
     return this.layout.target.includes(this.at(member).id)
   }
 
-  /** The staying members that hold keys or can get some now, the former first. */
+  /** The members that may be in the next target, the best first: present holders, those that are getting keys, and spares. */
   get fit(): readonly number[] {
-    const { fleet, now } = this.layout
-    const fit = this.staying.filter((member) => this.at(member).isUnfit !== true)
-    const wanted = fit.filter((member) => this.isWanted(member) && (this.holds(member) || !this.is(member, 'late')))
-    const isHandingOver =
-      wanted.length >= (fleet?.size ?? USUAL_COPIES) && now.holders.some((member) => !this.isWanted(member))
-    // A holder that has just fallen silent may have to be replaced, which would be a second move.
-    const isUndecided = wanted.some((member) => this.holds(member) && !this.is(member, 'up'))
-    const isAwaited = this.lost.some((member) => this.at(member).intent === 'stops' && this.holds(member))
-    const admits = wanted.length === 0 || isAwaited || (!isHandingOver && !isUndecided)
-    const spares = admits ? fit.filter((member) => !this.isWanted(member) && this.is(member, 'up')) : []
+    const able = this.staying.filter((member) => this.at(member).isUnfit !== true)
+    const wanted = able.filter((member) => this.isWanted(member) && (this.holds(member) || !this.is(member, 'late')))
+    const spares = this.#admitsSpares(wanted)
+      ? able.filter((member) => !this.isWanted(member) && this.is(member, 'up'))
+      : []
     return [
       ...wanted.filter((member) => this.holds(member)),
       ...wanted.filter((member) => !this.holds(member)),
       ...spares,
     ]
+  }
+
+  /** Whether members without keys may join the target now. `wanted` are those of the target that can stay in it. */
+  #admitsSpares(wanted: readonly number[]): boolean {
+    const { fleet, now } = this.layout
+    // A holder that is stopping has only seconds to find a successor, so it cannot wait for the two reasons below to pass.
+    const hasStoppingHolder = this.lost.some((member) => this.at(member).intent === 'stops' && this.holds(member))
+    if (wanted.length === 0 || hasStoppingHolder) return true
+    // The target is full, and a former holder is still passing its keys to it. A further member would prolong that.
+    const isHandingOver =
+      wanted.length >= (fleet?.size ?? USUAL_COPIES) && now.holders.some((member) => !this.isWanted(member))
+    // A holder that has just fallen silent may have to be replaced, which would be a second move.
+    const isUndecided = wanted.some((member) => this.holds(member) && !this.is(member, 'up'))
+    return !isHandingOver && !isUndecided
   }
 
   /** The members of the target that run, and should give their keys away. */
@@ -93,7 +107,10 @@ export class Roster {
     return this.lost.filter((member) => this.isWanted(member) && this.holds(member))
   }
 
-  /** The holders that were left out of the target for a successor, because they are silent or unfit. */
+  /**
+   * The holders that the fleet has left out of the target for a successor, without their asking. One that was away is being
+   * removed, and has `isMissed`. One whose disk is full stays a member, and has `isUnfit`.
+   */
   get displaced(): readonly number[] {
     return this.layout.now.holders.filter((member) => {
       const { isLeaving, isMissed, isUnfit, isGivenUp, intent } = this.at(member)
@@ -102,7 +119,7 @@ export class Roster {
     })
   }
 
-  /** Whether the member has keys, and all other holders serve. */
+  /** Whether the member has keys or is getting some, and all other holders serve. */
   othersServe(member: number): boolean {
     const serves = (other: number): boolean =>
       this.is(other, 'up') && this.at(other).intent !== 'rests' && !isIn(this.facts.refusing, other)

@@ -45,8 +45,9 @@ const ROUNDS = 256
 const STAMPS_PER_MS = 4_096
 
 /**
- * The read of an update that may have been applied, whose function must not see its own effect. No key has this revision,
- * so the leader answers `repeated`, or `condition-failed` with the current value.
+ * A read that first asks whether the operation was applied already. No key has this revision, so the leader answers `repeated`,
+ * or `condition-failed` with the current value. An update sends it while an attempt is in doubt, since its function must not see
+ * its own effect. It also replaces a predicted `set` (update-attempt.ts) that may not be sent.
  */
 const PROBE = { kind: 'set', value: null, ifRevision: Number.MAX_SAFE_INTEGER, isUpdate: true } as const
 
@@ -81,7 +82,10 @@ export class ForwardedOperation extends RegisterWrite {
   declare readonly plan: RegisterWritePlan
   readonly #leaders: LeaderSearch
   readonly #isRead: boolean
-  /** The current attempt. Attempts that were sent before its time `at` cannot have been applied. */
+  /**
+   * The identity by which the leader recognises a repetition. Its time `at` moves forward only while no attempt is in doubt, so
+   * all attempts that can take effect have the same one.
+   */
   readonly #attempt: { -readonly [Field in keyof Attempt]: Attempt[Field] }
   readonly #change: RegisterChange
   readonly #firstAt: number
@@ -89,7 +93,10 @@ export class ForwardedOperation extends RegisterWrite {
   /** The positions of the voter that it was sent to, and of the leader. */
   #position = -1
   #leaderPosition = -1
-  /** Attempts that can still take effect. */
+  /**
+   * Attempts that can still take effect. `submit` adds one, and only the leader's word takes it back. While there is any, requests
+   * carry `isRetry`, and a failure has the outcome `unknown`.
+   */
   #unanswered = 0
   /** Whether the last request is one of them. Updates also send reads. */
   #isAttempt = false
@@ -335,7 +342,10 @@ export class ForwardedOperation extends RegisterWrite {
     return !this.isRetry && !this.isRelayed
   }
 
-  /** The update reads again when an earlier change has ended, or when the hedge timer expires. */
+  /**
+   * The update reads again when an earlier change of this process has ended, or when the hedge timer expires. It counts as `sent`
+   * meanwhile, in a round that gets no answer, so that the same timer and the same loss of a link wake it.
+   */
   #awaitEarlier(update: UpdateAttempt): void {
     this.stage = 'sent'
     this.round = (this.round + 1) % ROUNDS
@@ -351,8 +361,9 @@ export class ForwardedOperation extends RegisterWrite {
         return { kind: 'cancel' }
       case 'set': {
         const { value, ifRevision, expires, isUpdate = false, renews, ifContent } = change
+        // Only a predicted value has `ifContent`.
         if (ifContent !== undefined && !this.#maySendPrediction) return PROBE
-        super.proposed({ kind: 'applied', now: { value, revision: 0 } }, undefined)
+        this.#expect(value)
         return {
           kind: 'set',
           value,
@@ -364,7 +375,7 @@ export class ForwardedOperation extends RegisterWrite {
         }
       }
       case 'restore':
-        super.proposed({ kind: 'applied', now: { value: change.value, revision: 0 } }, undefined)
+        this.#expect(change.value)
         return change
       case 'update':
         return this.#requestOf(this.#update as UpdateAttempt)
@@ -375,8 +386,13 @@ export class ForwardedOperation extends RegisterWrite {
     if (update.thrown !== undefined) return { kind: 'cancel' }
     const request = update.takeRequest()
     if (request === undefined) return this.isRetry ? PROBE : { kind: 'read', isFresh: false }
-    super.proposed({ kind: 'applied', now: { value: this.#value, revision: 0 } }, undefined)
+    this.#expect(this.#value)
     return request
+  }
+
+  /** Notes the value of the call's result, which the leader's answer leaves out. The override of `proposed` is only for local rounds. */
+  #expect(value: Uint8Array | null): void {
+    super.proposed({ kind: 'applied', now: { value, revision: 0 } }, undefined)
   }
 
   /** Computes the new value of an update from what the leader has returned. `by` are the replicas that have served that. */
@@ -387,7 +403,8 @@ export class ForwardedOperation extends RegisterWrite {
     const roundTripMs = this.#leaders.latencyMs(this.list.replicas[this.#position] as number)
     try {
       const { from, value } = update.compute(read, { isNew, isRelayed: this.isRelayed, roundTripMs })
-      // The revision of a transaction never comes back, as 0 does for a key that is deleted.
+      // `computed` keeps the values that an attempt in doubt may yet write. A key can return to revision 0, by a delete. The revision
+      // of a transaction never recurs, so its earlier values are void.
       if (this.plan.others !== undefined) this.computed?.clear()
       else if (isNew && wasPredicted) this.computed?.dropLast()
       this.computed?.add({ from: from.revision, counter: undefined, value })

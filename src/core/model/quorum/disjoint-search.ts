@@ -30,7 +30,7 @@ export function searchDisjoint(nodes: Nodes): Masks | undefined {
   return guess(nodes) ?? new Search(nodes).run()
 }
 
-/** Fast attempts: the sets that are written out, and quorums reduced from one end and from each node on. */
+/** Tries a few likely quorums of each side, and checks whether the remaining replicas are a quorum of the other side. */
 function guess({ read, write }: Nodes): Masks | undefined {
   const all = read.members | write.members
   for (const set of setsOf(read)) if (metBy(write, all & ~set)) return { read: set, write: all & ~set }
@@ -38,7 +38,7 @@ function guess({ read, write }: Nodes): Masks | undefined {
   return undefined
 }
 
-/** Some quorums of one side. */
+/** Some quorums of one side: its terms that are a plain `and` of names, and minimal quorums found greedily from several starts. */
 function setsOf(node: MaskNode): number[] {
   if (node.exact) return [node.ones]
   const written = node.parts.flatMap((part) =>
@@ -47,13 +47,13 @@ function setsOf(node: MaskNode): number[] {
   written.push(shrunk(node, node.members))
   for (let rest = node.members; rest !== 0; rest &= rest - 1) {
     const lowest = rest & -rest
-    written.push(shrunk(node, node.members & ~lowest), shrunk(node, shrunkFrom(node, lowest)))
+    written.push(shrunk(node, node.members & ~lowest), shrunk(node, startingAt(node, lowest)))
   }
   return written.filter((set) => metBy(node, set))
 }
 
-/** A quorum without the positions below `bit` as far as possible. */
-function shrunkFrom(node: MaskNode, bit: number): number {
+/** The positions from `bit` upwards if they contain a quorum, and otherwise all. */
+function startingAt(node: MaskNode, bit: number): number {
   const above = node.members & ~(bit - 1)
   return metBy(node, above) ? above : node.members
 }
@@ -98,7 +98,7 @@ class Search {
   }
 }
 
-/** Two nodes are equivalent if they have the same votes in the same places of both sides. */
+/** Two nodes are equivalent if they have the same weights under the same thresholds, on both sides. */
 function classesOf({ read, write }: Nodes): number[][] {
   const occurrences = new Map<number, string[]>()
   const visit = (node: MaskNode, side: string): void => {

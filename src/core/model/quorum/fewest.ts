@@ -1,5 +1,7 @@
 /**
- * The minimum number of nodes in a quorum. For the dual it is the minimum number of failures that can prevent one.
+ * The minimum number of replicas in a quorum. For the dual it is the minimum number of failures that can prevent one.
+ *
+ * A `MaskNode` is a node of the expression's tree. Its leaves name replicas, each by the bit of its position.
  *
  * If every name occurs once, this is computed from the leaves up. Repeated names make it a hitting-set problem, so
  * their combinations are searched, within a limit.
@@ -43,7 +45,7 @@ function leastCost(node: MaskNode, stock: Stock): number {
   if (node.parts.length === 0) return leafCost(node, stock, 1)
   const costs = node.parts.map((part) => leastCost(part.node, stock))
   const costMax = Math.max(0, ...costs.filter((cost) => cost !== Infinity))
-  // The maximum weight for each total cost.
+  // A 0/1 knapsack over the parts: `weights[cost]` is the most weight that this many replicas can reach.
   const weights = new Float64Array(costMax * costs.length + 1)
   node.parts.forEach(({ weight }, i) => {
     const cost = costs[i] as number
@@ -68,7 +70,7 @@ interface SharedNodes {
 /** The number of evaluated parts before the search gives up. */
 const WORK_MAX = 30_000
 
-/** Tries all combinations of repeated names, and computes the cost of the others. */
+/** Branch and bound over the repeated names, each of which is taken or left out. `leastCost` then solves the rest exactly. */
 class SharedSearch {
   readonly #node: MaskNode
   readonly #uses: ReadonlyMap<number, number>
@@ -84,6 +86,7 @@ class SharedSearch {
 
   run(stock: Stock): number {
     const least = roundedUp(this.#bound(this.#node, stock))
+    // A minimal quorum, found greedily, is the first upper bound.
     this.#best = count(shrunk(this.#node, stock.free | stock.usable) & ~stock.free)
     this.#from({ index: 0, taken: 0 }, stock)
     return this.#work > WORK_MAX ? least : this.#best
@@ -102,7 +105,7 @@ class SharedSearch {
     this.#from({ index: index + 1, taken }, { free: stock.free, usable })
   }
 
-  /** A lower bound of the cost: each occurrence of a name costs a share, and parts can be bought in fractions. */
+  /** A lower bound of the cost, as a fractional knapsack. A name that occurs k times costs 1/k at each occurrence. */
   #bound(node: MaskNode, stock: Stock): number {
     this.#work++
     if (node.parts.length === 0) return leafCost(node, stock, 1 / (this.#uses.get(node.members) ?? 1))

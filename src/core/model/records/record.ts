@@ -36,7 +36,7 @@ export interface DottedRecord {
   /** The versions that no known write has replaced, sorted by actor and counter. */
   readonly siblings: readonly Sibling[]
   /**
-   * `at, op, counter` of the latest replaced writes to which this replica assigned a dot, newest first. By these it
+   * Flat triples `at, op, counter` of the latest replaced writes to which this replica assigned a dot, newest first. By these it
    * recognises late retries. They belong to this replica alone, and are not sent.
    */
   readonly replaced: readonly number[]
@@ -51,19 +51,19 @@ export interface LwwRecord extends Version {
 export interface RegisterState {
   /** The encoded value, or `null` if it was deleted or never written. */
   readonly value: Uint8Array | null
-  /** From this time on a round deletes the value, in Unix milliseconds. Omitted if it does not expire. */
+  /** When the value expires, in Unix milliseconds. The next round of Paxos then deletes it. Omitted if it does not expire. */
   readonly expires?: number | undefined
   /** The number of applied changes, including deletes. It never decreases. */
   readonly revision: number
   /**
-   * `op, at, revision` of the latest changes, newest first. By these any replica recognises a retry. Revision 0 marks a
+   * Flat triples `op, at, revision` of the latest changes, newest first. By these any replica recognises a retry. Revision 0 marks a
    * cancelled operation, which can never be applied.
    */
   readonly operations: readonly number[]
-  /** The highest `at` that was dropped from `operations`; 0 if there is none. */
+  /** The highest `at` that was dropped from `operations`; 0 if there is none. A retry up to it can no longer be recognised. */
   readonly forgottenAt: number
   /**
-   * `proposer, counter` of the latest proposals in this state, one for each proposer, newest first. A proposer whose
+   * Flat pairs `proposer, counter` of the latest proposals in this state, one for each proposer, newest first. A proposer whose
    * round was preempted learns from them whether its proposal is part of the register.
    */
   readonly proposers: readonly number[]

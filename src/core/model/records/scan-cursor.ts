@@ -15,6 +15,7 @@ export interface RecordPage {
   readonly entries: readonly RecordWrite[]
   /** Keys in the same range whose records cannot be read, in key order. */
   readonly damaged?: readonly string[]
+  /** Whether the keyspace has no further records. */
   readonly done: boolean
 }
 
@@ -22,7 +23,7 @@ export class ScanCursor {
   /** Keyspaces that are not fully scanned. The last one is being scanned. */
   readonly #keyspaces: number[]
   #after = ''
-  /** The page that was requested, or 0. */
+  /** The id of the request for a page, which is never 0; 0 while none is under way. */
   #page = 0
 
   constructor(keyspaces: Iterable<number>) {
