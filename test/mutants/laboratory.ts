@@ -12,7 +12,7 @@ import { mutated, type Mutant } from './mutant.ts'
 import { withSwitches, type Drawn } from './draw.ts'
 import type { Order, Outcome, Reach } from './tester.ts'
 
-const COPIED = ['src', 'test', 'examples', 'bench', 'docs', 'package.json', 'tsconfig.json']
+const COPIED = ['src', 'test', 'examples', 'bench', 'scripts', 'docs', 'package.json', 'tsconfig.json']
 /** A run on a mutant may take this long, and so many times what the same run took on the unchanged source. */
 const RUN_MS = 60_000
 const RUN_FACTOR = 5

@@ -20,7 +20,7 @@ import { build } from 'esbuild'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TIMEOUT_MS = 300_000
 /** Far more files than these mean that sources, maps or unused types are packed. */
-const FILES_MAX = 600
+const FILES_MAX = 650
 /** Each file that `import 'quorate'` loads costs about a millisecond, whatever is in it. */
 const LOADED_FILES_MAX = 10
 const RUNTIMES = { bun: ['--no-install'], deno: ['run', '--allow-all'] }

@@ -27,7 +27,8 @@ export const checkCommand: Command = {
   },
   notes: `FILE is a history of Jepsen or Knossos in EDN, or has a JSON object in each line; - is the standard input. Registers (read,
 write, cas) have to be linearizable; for put and get, stale reads are counted, and the promises of sessions and strict calls are
-checked. docs/reference/entry-points/check.md describes the fields. The exit code is 1 if a promise was broken or nothing could be checked.`,
+checked. docs/reference/entry-points/check.md describes the fields. The exit code is 1 if a promise was broken or
+nothing could be checked.`,
   examples: [
     'quorate check store/latest/history.edn',
     'quorate check history.edn --initial 0',

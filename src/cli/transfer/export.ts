@@ -62,8 +62,7 @@ const NO_WAIT = { repair: 'background' } as const
 
 async function entriesOf(client: Client, name: string, range: ScanOptions): Promise<AsyncIterable<Outgoing>> {
   const typed = await typedIn(client, name)
-  if (typed !== undefined)
-    return typedOutgoing(client.map(name, { type: typed.type, ...NO_WAIT } as never) as typeof typed, range)
+  if (typed !== undefined) return typedOutgoing(client.map(name, { type: typed.type, ...NO_WAIT } as never), range)
   const keyspace = await existing(client, name)
   if (range.level !== undefined && keyspace.mode === 'cp') throw invalid('--level is not for registers')
   return outgoingOf(keyspace.mode === 'ap' ? client.keyspace(name, { mode: 'ap', ...NO_WAIT }) : keyspace, range)
