@@ -302,6 +302,16 @@ export class KeyspaceHandles {
     return this.#typedMaker(likeDefinition(definition)).make(undefined) as AnyTyped<unknown>
   }
 
+  /** As `adopt` or `typedAs` for an AP keyspace, but its reads wait for no repair. */
+  withBackgroundRepair(definition: KeyspaceDefinition): ApKeyspace | AnyTyped<unknown> {
+    const local = { ...NO_LOCAL_OPTIONS, repair: 'background' } as const
+    const maker =
+      definition.type === undefined
+        ? this.#apMaker({ ...withoutOptions(definition.name, 'ap'), local })
+        : this.#typedMaker({ ...likeDefinition(definition), local })
+    return maker.make(undefined) as ApKeyspace | AnyTyped<unknown>
+  }
+
   /** For a keyspace with records of the same kind. The definition is registered if the name has none. */
   configFor(definition: KeyspaceDefinition): CpKeyspaceConfig {
     return this.#config(likeDefinition(definition))

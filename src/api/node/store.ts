@@ -158,6 +158,11 @@ export abstract class Store {
     return this.#handles.typedAs(definition)
   }
 
+  /** @internal A handle of this AP keyspace that names no options, and whose reads wait for no repair. */
+  withBackgroundRepair(definition: KeyspaceDefinition): ApKeyspace | AnyTyped<unknown> {
+    return this.#handles.withBackgroundRepair(definition)
+  }
+
   /** Opens a keyspace of counters. */
   map(name: string, options: TypedKeyspaceOptions<'counter'> & ApHandleOptions<HandleLevel>): CounterKeyspace
   /** Opens a keyspace of sets. */

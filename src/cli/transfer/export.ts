@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { ScanOptions } from '../../api/calls/call-options.ts'
+import { ApKeyspace } from '../../api/keyspaces/ap-keyspace.ts'
 import type { Client } from '../../api/node/client.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
@@ -17,7 +18,6 @@ import { outgoingOf, type Outgoing } from './outgoing.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
 import { save } from './save.ts'
 import { typedOutgoing } from './typed-entries.ts'
-import { typedIn } from '../keys/typed-commands.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import { originOf } from '../../api/backup/restore-options.ts'
 
@@ -57,15 +57,16 @@ ${CLIENT_NOTES}`,
   },
 }
 
-/** An export waits for no repair, so that it also gets the data off disks that are full. */
-const NO_WAIT = { repair: 'background' } as const
-
 async function entriesOf(client: Client, name: string, range: ScanOptions): Promise<AsyncIterable<Outgoing>> {
-  const typed = await typedIn(client, name)
-  if (typed !== undefined) return typedOutgoing(client.map(name, { type: typed.type, ...NO_WAIT } as never), range)
+  const definition = await client.registered(name)
+  if (definition?.mode === 'ap') {
+    // An export waits for no repair, so that it also gets the data off disks that are full.
+    const handle = client.withBackgroundRepair(definition)
+    return handle instanceof ApKeyspace ? outgoingOf(handle, range) : typedOutgoing(handle, range)
+  }
   const keyspace = await existing(client, name)
-  if (range.level !== undefined && keyspace.mode === 'cp') throw invalid('--level is not for registers')
-  return outgoingOf(keyspace.mode === 'ap' ? client.keyspace(name, { mode: 'ap', ...NO_WAIT }) : keyspace, range)
+  if (range.level !== undefined) throw invalid('--level is not for registers')
+  return outgoingOf(keyspace, range)
 }
 
 /** Warns of options that the file lacks: it has only entries, and an import creates a default map by default. */

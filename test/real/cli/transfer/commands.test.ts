@@ -237,3 +237,9 @@ test('a formula behind a line end: begins no line of a CSV file, and comes back'
   await run('import', 'formulas-again', fileOf(text, '.csv'))
   expect(Object.fromEntries(await cluster.store.map('formulas-again').getMany(Object.keys(entries)))).toEqual(entries)
 })
+
+test('an export of a map that a weak read has created: leaves its quorums to its owner', async () => {
+  await cluster.node('a').map('unowned', { level: 'one' }).get('k')
+  expect(await exported('unowned', '.jsonl')).toBe('')
+  expect(await cluster.node('b').map('unowned', { r: 1, w: 1 }).set('k', 1)).toMatchObject({ level: '1' })
+})
