@@ -9,7 +9,6 @@
  * Staleness is that of the benchmark's judge: a read is stale if it returns a value that an acknowledged write had replaced before
  * the read began.
  */
-import { NEAR_MS } from '../peers/peers.ts'
 import type { Random } from '../base/random.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
@@ -231,7 +230,7 @@ export class KeyReplay {
       const [nearest] = found.values()
       const differing = asked.filter((one) => found.get(one) !== nearest)
       if (differing.length === 0) return done(nearest as ReplayedVersion, answeredAtMs)
-      const fetched = differing.filter(({ roundTripMs }) => roundTripMs < NEAR_MS)
+      const fetched = differing.filter(({ position }) => !request.call.caller.isFar(this.#memberAt(position)))
       const fetchedAtMs = answeredAtMs + slowestOf(fetched)
       this.#later(fetchedAtMs, () => {
         for (const one of fetched) found.set(one, this.#highestAt(one.position, request, answeredAtMs + one.wayMs))

@@ -3,6 +3,7 @@
  */
 import { partitionIn } from '../model/hash-tree/hash-tree.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
+import { NEAR_MS } from '../peers/peers.ts'
 import type { Probe, SampledRead, SampledWrite, TrafficSample, WriteTiming } from '../protocol/sample-message.ts'
 
 /** The sample of one process, as the process that asked for it has received it. */
@@ -52,6 +53,7 @@ export class Caller {
   readonly #ways: number[][] = []
   /** By member: the median time from sending a record until it is stored. */
   readonly #storeMs: number[]
+  readonly #leastMs: number[]
   readonly #orders = new Map<readonly number[], readonly number[]>()
 
   /** @param isQuiet whether no write of its key was under way, for whose flush a probe could have waited */
@@ -86,6 +88,7 @@ export class Caller {
     this.index = index
     this.readWeight = readCount / Math.max(1, reads.length)
     this.writeWeight = writeCount / Math.max(1, writes.length)
+    this.#leastMs = this.#roundTrips.map((times) => times.reduce((least, ms) => Math.min(least, ms)))
     this.#storeMs = stores.map((times) => percentile(times, 0.5))
   }
 
@@ -104,6 +107,11 @@ export class Caller {
   roundTripMs(member: number, draw: number): number {
     const times = this.#roundTrips[member]
     return times?.[Math.floor(draw * times.length)] ?? this.source.sample.links[member]?.pingMs ?? 0
+  }
+
+  /** Whether the member sends a record that differs at once. As in `Peers.takesHeld`, that follows from the link's shortest round trip. */
+  isFar(member: number): boolean {
+    return this.source.local >= 0 && (this.#leastMs[member] ?? this.roundTripMs(member, 0)) >= NEAR_MS
   }
 
   /** The part of that round trip until the request is there. */
