@@ -30,7 +30,7 @@ test('an acceptor that once lost its disk: votes all the time while a member is 
   loseDisk(cluster.at(0))
   expect(votersIn(cluster.run(10_000))).toEqual([0, 1, 2])
   const votes = new Set<boolean>()
-  for (let ms = 0; ms < 5_000; ms += 10) cluster.simulator.after(ms, () => votes.add(votersIn(cluster).includes(0)))
+  for (let ms = 0; ms < 5_000; ms++) cluster.simulator.after(ms, () => votes.add(votersIn(cluster).includes(0)))
   expect(cluster.retarget({ target: ALL }).isPending).toBe(false)
   expect([votersIn(cluster.run(5_000)), [...votes]]).toEqual([ALL, [true]])
 })
