@@ -97,7 +97,7 @@ describe('registers', () => {
   test('what is for other keyspaces: is refused', async () => {
     await run('put', 'accounts', 'eve', '1', '--mode', 'cp')
     for (const args of [
-      ['get', 'accounts', 'eve', '--level', 'one'],
+      ['get', 'accounts', 'eve', '--level', 'local-quorum'],
       ['put', 'accounts', 'eve', '2', '--level', 'all'],
       ['put', 'accounts', 'eve', '2', '--context', 'AQIA'],
       ['put', 'accounts', 'eve', '2', '--mode', 'ap'],
