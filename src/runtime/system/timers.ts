@@ -23,11 +23,22 @@ export function hasOnlyFakes(): boolean {
   return lacking.some((isLacking) => isLacking())
 }
 
-/** Calls the function that the holder has now, or the last genuine one while that is a fake. */
-function genuine<Holder, Name extends keyof Holder>(holder: Holder, name: Name): Holder[Name] {
-  type Timer = (...given: unknown[]) => unknown
+type Timer = (...given: never[]) => unknown
+
+/** No test runner replaces `scheduler.yield`, so it gives a real turn of the event loop where `setImmediate` has always been fake. */
+class YieldedImmediate {
+  isCleared = false
+
+  constructor(run: (...given: unknown[]) => void, given: readonly unknown[]) {
+    void promised.scheduler.yield().then(() => this.isCleared || run(...given))
+  }
+}
+
+/** Calls the function that the holder has now, or the last genuine one while that is a fake. Without any, it calls `substitute`. */
+function genuine<Holder, Name extends keyof Holder>(holder: Holder, name: Name, substitute?: Timer): Holder[Name] {
   let known = holder[name] as Timer
-  if (isFake(known)) lacking.push(() => isFake(known) && isFake(holder[name] as Timer))
+  if (isFake(known)) lacking.push(() => (known === substitute || isFake(known)) && isFake(holder[name] as Timer))
+  if (isFake(known) && substitute !== undefined) known = substitute
   const call: Timer = (...given) => {
     const present = holder[name] as Timer
     if (present !== known && !isFake(present)) known = present
@@ -40,8 +51,18 @@ export const setTimeout: typeof timers.setTimeout = genuine(timers, 'setTimeout'
 export const clearTimeout: typeof timers.clearTimeout = genuine(timers, 'clearTimeout')
 export const setInterval: typeof timers.setInterval = genuine(timers, 'setInterval')
 export const clearInterval: typeof timers.clearInterval = genuine(timers, 'clearInterval')
-export const setImmediate: typeof timers.setImmediate = genuine(timers, 'setImmediate')
-export const clearImmediate: typeof timers.clearImmediate = genuine(timers, 'clearImmediate')
+export const setImmediate: typeof timers.setImmediate = genuine(
+  timers,
+  'setImmediate',
+  (callback: () => void, ...given: unknown[]) => new YieldedImmediate(callback, given),
+)
+const clearGenuine = genuine(timers, 'clearImmediate')
+export const clearImmediate: typeof timers.clearImmediate = (immediate) => {
+  if (immediate instanceof YieldedImmediate) immediate.isCleared = true
+  else clearGenuine(immediate)
+}
 export const queueMicrotask: typeof globalThis.queueMicrotask = genuine(globalThis, 'queueMicrotask')
 export const sleep: typeof promised.setTimeout = genuine(promised, 'setTimeout')
-export const nextTurn: typeof promised.setImmediate = genuine(promised, 'setImmediate')
+export const nextTurn: typeof promised.setImmediate = genuine(promised, 'setImmediate', (value: unknown) =>
+  promised.scheduler.yield().then(() => value),
+)

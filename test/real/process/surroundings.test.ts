@@ -54,12 +54,10 @@ test('calls end under fake timers, and afterwards', async () => {
   expect((await printed(program)).stdout).toBe('1,1\n2,2')
 })
 
-test('fake timers from before the import: the store opens, and its calls end once the test advances them', async () => {
-  const first = `const { mock } = await import('node:test'); const turn = setImmediate; mock.timers.enable()`
+test('fake timers from before the import: the store opens, and a call ends although they never advance', async () => {
+  const first = `const { mock } = await import('node:test'); mock.timers.enable()`
   const program = `
     const store = await open()
-    const advance = () => (mock.timers.tick(1), turn(advance))
-    advance()
     await store.map('m').set('k', 1); console.log('done'); process.exit()`
   const { stdout, stderr } = await printed(program, { first })
   expect([stdout, stderr.includes('QuorateWarning: fake timers were switched on')]).toEqual(['done', true])
