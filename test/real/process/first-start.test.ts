@@ -6,12 +6,13 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../src/index.ts'
-import { SOURCES } from '../../support/cli.ts'
+import { sharedCli } from '../../support/built-cli.ts'
 import { until } from '../../support/patience.ts'
 import { freePorts } from '../../support/ports.ts'
 import { PREVIOUS, unpacked } from './released.ts'
 
 const previous = await unpacked(PREVIOUS)
+const CURRENT = sharedCli()
 const KEYS = Array.from({ length: 20 }, (_, at) => `key-${at}`)
 
 interface Pod {
@@ -20,22 +21,24 @@ interface Pod {
 }
 
 test.for([
-  ['without firstStart', SOURCES, []],
-  [`without firstStart, on ${PREVIOUS}`, [previous.main], []],
-  ['after the day of firstStart', SOURCES, ['--first-start', '2001-01-31']],
+  ['without firstStart', CURRENT, []],
+  [`without firstStart, on ${PREVIOUS}`, previous.main, []],
+  ['after the day of firstStart', CURRENT, ['--first-start', '2001-01-31']],
 ] as const)('an empty process runs before the two with data, %s: all keys are served', async ([, main, flags]) => {
   const discover = (await freePorts(3)).map((port) => `ws://127.0.0.1:${port}`)
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-first-start-'))
-  const start = (at: number, program = SOURCES, more: readonly string[] = []): Pod => {
+  const start = (at: number, program = CURRENT, more: readonly string[] = []): Pod => {
     const where = ['--listen', new URL(discover[at] as string).host, '--data', path.join(folder, `${at}`)]
-    const words = [...program, 'serve', ...where, ...discover.flatMap((url) => ['--discover', url]), ...more]
+    const words = [program, 'serve', ...where, ...discover.flatMap((url) => ['--discover', url]), ...more]
     const child = spawn(process.execPath, words)
     onTestFinished(() => void child.kill('SIGKILL'))
     let output = ''
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk))
     return { child, output: () => output }
   }
-  const allServe = async (): Promise<Awaited<ReturnType<typeof connect>>> => {
+  const allServe = async (pods: readonly Pod[]): Promise<Awaited<ReturnType<typeof connect>>> => {
+    // A client gives up on addresses at which nothing listens, and a process prints nothing before it listens.
+    await until(() => pods.every(({ output }) => output() !== ''))
     const client = await connect({ discover })
     onTestFinished(() => client.close())
     await until(
@@ -46,7 +49,7 @@ test.for([
   }
 
   const evening = [0, 1, 2].map((at) => start(at))
-  const writer = await allServe()
+  const writer = await allServe(evening)
   await writer.map('carts').setMany(KEYS.map((key) => [key, 1] as const))
   await writer.close()
   for (const { child } of evening) child.kill('SIGKILL')
@@ -63,12 +66,12 @@ test.for([
     await early.map('carts').set('early', 1)
     await early.close()
   }
-  const withData = [0, 1].map((at) => start(at, SOURCES, flags))
+  const withData = [0, 1].map((at) => start(at, CURRENT, flags))
   if (isGuess) {
     await until(() => empty.child.exitCode !== null)
     start(2, main)
   }
-  const reader = await allServe()
+  const reader = await allServe(withData)
   expect(await Promise.all(KEYS.map((key) => reader.map('carts').get(key)))).toEqual(KEYS.map(() => 1))
   expect(withData.map(({ child }) => child.exitCode)).toEqual([null, null])
   expect(readdirSync(path.join(folder, '2')).includes('replica.older-copy-1')).toBe(isGuess)
