@@ -99,9 +99,12 @@ function findThinZone(level: string, definition: KeyspaceDefinition, layout: Clu
   )
   const hasMembers = needed.every((zone) => countIn(members, zone) >= enough)
   const remedy = hasMembers
-    ? `raise n with quorate alter ${definition.name} --n ${n}, or use quorum`
-    : `run ${enough} replicas in each zone with n = ${enough * zones.length}, or use quorum`
-  const advice = definition.leader === true ? 'use quorum, since only the voters have its keys' : remedy
+    ? `raise n with quorate alter ${definition.name} --n ${n}`
+    : `run ${enough} replicas in each zone with n = ${enough * zones.length}`
+  // A call at quorum need not meet the other calls of a keyspace with a set.
+  const isOwnSet = !isOfEach && (level === definition.read || level === definition.write)
+  const plain = isOwnSet ? 'use quorum for both quorums of the keyspace' : 'use quorum'
+  const advice = definition.leader === true ? `${plain}, since only the voters have its keys` : `${remedy}, or ${plain}`
   return `survives no failure in zone ${JSON.stringify(thin)} at ${level}, since some keys have ${copiesText(fewestIn(thin))} there: ${advice}`
 }
 

@@ -105,6 +105,22 @@ test('a fleet that has its n members: refuses a misspelt zone, and names the n f
     expect(warningsOf(rack, 'a')).toBe('')
   }))
 
+test('a fleet that has its n members in fewer zones than a set names: serves it, and then spreads its keys', () =>
+  inRack({}, async (rack) => {
+    const both = { n: 3, write: 'any of @eu and any of @us' }
+    await rack.fleet('abc', { zone: 'eu' })
+    await sleep(35_000)
+    expect(() => rack.node('a').map('typo', { n: 3, write: 'majority of @ue' })).toThrow(/no zone @ue: use @eu/)
+    await rack.node('a').map('orders', both).setMany(PAIRS)
+    expect(warningsOf(rack, 'a')).toContain('name zone us, which the cluster lacks')
+    await rack.fleet('def', { zone: 'us' })
+    await sleep(45_000)
+    expect(warningsOf(rack, 'a')).toMatch(/^keyspace orders survives no .* for both quorums of the keyspace$/)
+    rack.cutOff('abc')
+    const read = await rack.node('d').map('orders', both).getMany(KEYS, { level: 'one' })
+    expect([...read]).toEqual(PAIRS)
+  }))
+
 test('a zone that was misspelt at the first start: is named in a warning, and a restart still opens the map', () =>
   inRack({}, async (rack) => {
     const typo = { write: 'majority of @ue' }

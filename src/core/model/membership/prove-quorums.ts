@@ -106,16 +106,19 @@ export function grownCopies(definition: KeyspaceDefinition, { now }: ClusterLayo
   return definition.leader === true ? Math.max(definition.n, USUAL_COPIES) : wantedCopies(definition, now)
 }
 
-/** Whether a fleet has fewer holders than a keyspace has copies, or is about to get its first one in a zone that the quorums name. */
+/**
+ * Whether a fleet has fewer holders than a keyspace has copies, or has yet to get one in a zone that the quorums name. Such a zone
+ * counts as misspelt, unless a member has it, or the quorums name more zones than the members have.
+ */
 export function awaitsMembers(definition: KeyspaceDefinition, layout: ClusterLayout): boolean {
   const { read, write } = definition
   const { now, members } = layout
-  const isIn = (some: readonly number[], zone: string): boolean => some.some((at) => members[at]?.zone === zone)
-  const missing = zonesIn(read, write).filter((zone) => !isIn(now.holders, zone))
-  return (
-    now.holders.length < grownCopies(definition, layout) ||
-    (missing.length > 0 && missing.every((zone) => isIn(presentIn(layout), zone)))
-  )
+  if (now.holders.length < grownCopies(definition, layout)) return true
+  const zonesOf = (some: readonly number[]): ReadonlySet<string> =>
+    new Set(some.map((at) => members[at]?.zone ?? '').filter((zone) => zone !== ''))
+  const [named, held, present] = [zonesIn(read, write), zonesOf(now.holders), zonesOf(presentIn(layout))]
+  if (named.every((zone) => held.has(zone))) return false
+  return named.every((zone) => present.has(zone)) || (present.size > 0 && named.length > present.size)
 }
 
 /** The expressions of a canonical text, one for each zone that a coordinator could be in. */
