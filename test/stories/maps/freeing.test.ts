@@ -44,6 +44,22 @@ test.for([
   }),
 )
 
+test.for([
+  ['a round trip of 300 ms', (rack: Rack) => rack.spread(300)],
+  ['links of 1 Mbit/s', (rack: Rack) => rack.narrow(125)],
+] as const)('with %s: values of a minute are freed in five', ([, wire]) =>
+  inRack({}, async (rack) => {
+    wire(rack)
+    await rack.named('abc')
+    const options = { ttlMs: MINUTE, timeoutMs: 30_000 }
+    const maps = [rack.node('a').map('cache', options), rack.node('a').map('seats', { ...options, mode: 'cp' })]
+    for (const map of maps) await map.setMany(KEYS.map((key) => [key, PAGE] as const))
+    await sleep(5 * MINUTE)
+    const { keyspaces } = await rack.node('a').keyspaceSizes()
+    expect(keyspaces.map(({ bytes }) => bytes < 3_000)).toEqual([true, true])
+  }),
+)
+
 test('after a restart of all replicas: values are freed although the map gets no call', () =>
   inRack({}, async (rack) => {
     await rack.named('abc')

@@ -324,6 +324,9 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
       encodedValues.map(
         (value) => `{"key":"a","siblings":[{"encoded":"${base64(value)}","expiresAt":"2030-01-31T12:00Z"}]}`,
       ),
+      fc
+        .tuple(fc.dictionary(fc.string(), fc.jsonValue()), fc.nat(2))
+        .map(([table, indent]) => JSON.stringify(table, undefined, indent)),
       fc.constantFrom('{"kvs":[{"key":"YQ==","value":"Yg=="}],"count":1}', '[{"key":"a","flags":0,"value":"Yg=="}]'),
     ),
     parse: imported([]),

@@ -46,6 +46,13 @@ test('--format object: takes an object with a field that is named key', async ()
   expect(await read('{"key":"a","id":1}', { format: 'object' })).toMatchObject({ entries: { key: 'a', id: 1 } })
 })
 
+test('mongoexport in its canonical format: keeps an integer beyond 2^53', async () => {
+  const line = `{"_id":{"$oid":"${ID}"},"n":{"$numberLong":"9007199254740993"}}\n`
+  expect((await read(line, { key: ['_id'] })).entries).toEqual({
+    [ID]: { _id: { $oid: ID }, n: { $numberLong: '9007199254740993' } },
+  })
+})
+
 test.for([
   [{ $oid: ID }, ID],
   [{ $numberLong: '9007199254740993' }, '9007199254740993'],
