@@ -5,6 +5,8 @@ import type { Teller } from './teller.ts'
 
 const COUNTERS = 6
 const ADD_MS = 150
+/** Two replicas that share an actor lose nothing while each addition is everywhere before the next. */
+const AT_ONCE = 3
 /** Additions are dense near events, where actors change hands. */
 const NEAR = { aheadMs: 1_000, behindMs: 12_000 }
 const CALM_ADD_MS = 2_000
@@ -22,7 +24,8 @@ export async function tellTallies(teller: Teller): Promise<void> {
   }
   const adding: Promise<void>[] = []
   while (teller.leftMs > 0) {
-    adding.push(add(Math.floor(Math.random() * COUNTERS)))
+    const at = Math.floor(Math.random() * COUNTERS)
+    adding.push(...Array.from({ length: AT_ONCE }, () => add(at)))
     await sleep(teller.isNearEvent(NEAR) ? ADD_MS : CALM_ADD_MS)
   }
   await Promise.all(adding)
