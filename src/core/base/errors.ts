@@ -193,16 +193,18 @@ function inJson(value: unknown): unknown {
 }
 
 /**
- * For the errors of an overloaded process, where a stack would take longer than a whole call.
+ * For work that makes so many errors that their stacks would take most of its time, as the refusals of an overloaded process do.
  * @internal
  */
-export function withoutStack(create: () => QuorateError): QuorateError {
+export function withoutStack<Result>(work: () => Result): Result {
   const { stackTraceLimit } = Error
   // Unlike an assignment, this does not throw under `--frozen-intrinsics`.
   Reflect.set(Error, 'stackTraceLimit', 0)
-  const error = create()
-  Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-  return error
+  try {
+    return work()
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+  }
 }
 
 /** An error for an invalid option or argument. */

@@ -1,6 +1,6 @@
 /** Latencies from the text of a file: a profile in JSON, or what was measured, in JSON or as columns. */
 import { parse } from 'csv-parse/sync'
-import { invalid } from '../../core/base/errors.ts'
+import { invalid, withoutStack } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { latenciesOfRows, type OnColumn, type Row } from './latency-table.ts'
 import type { Latencies, ReplicaLatencies } from './latencies.ts'
@@ -102,6 +102,7 @@ function rowsOfText(text: string): Row[] {
   }
   const separator = declared ?? separatorIn(filled.slice(0, SAMPLE_ROWS).map(({ row }) => row)) ?? '\0'
   const places = filled.map(({ place }) => place)
+  const table = filled.map(({ row }) => row).join('\n')
   const rows: Row[] = []
   const take = (cells: string[]): null => {
     rows.push({ place: places[line] as string, cells })
@@ -110,7 +111,8 @@ function rowsOfText(text: string): Row[] {
   }
   line = 0
   try {
-    parse(filled.map(({ row }) => row).join('\n'), { ...LENIENT, delimiter: separator, on_record: take })
+    // The parser makes an error for each row of another width than the first, also where it accepts the row.
+    withoutStack(() => parse(table, { ...LENIENT, delimiter: separator, on_record: take }))
   } catch (error) {
     throw invalid(`${places[line]}: ${(error as Error).message.replace(/:.*/s, '').toLowerCase()}`)
   }

@@ -22,10 +22,15 @@ export interface TakenColumn {
 
 export type OnColumn = (column: TakenColumn) => void
 
+interface Cell {
+  readonly place: string
+  readonly text: string
+}
+
 interface Column {
   readonly skipped: number
   readonly title: string
-  readonly values: readonly { readonly place: string; readonly text: string }[]
+  readonly values: readonly Cell[]
 }
 
 /** The notations of monitoring systems for a missing value. */
@@ -127,27 +132,36 @@ function columnsOf(rows: readonly Row[]): Column[] {
   const { titles, body } = splitAt(rows, begin)
   const last = body.at(-1) as Row
   if (isRowOfTotals(last.cells)) throw invalid(`${last.place} is a row of totals, and no measurement: remove it`)
-  const width = body.reduce((most, { cells }) => Math.max(most, cells.length), 0)
-  return Array.from({ length: width }, (_, at) => {
-    const values = body.map(({ place, cells }) => ({ place, text: (cells[at] ?? '').trim() }))
-    const filled = values.filter(({ text }) => !NOTHING.test(text))
-    return { title: titles[at] ?? '', values: filled, skipped: values.length - filled.length }
-  }).filter((column) => isMeasured(column, width))
+  // One wide row must not cost a cell in every other row.
+  const filled: Cell[][] = []
+  for (const { place, cells } of body) {
+    for (const [at, cell] of cells.entries()) {
+      const [values, text] = [(filled[at] ??= []), cell.trim()]
+      if (!NOTHING.test(text)) values.push({ place, text })
+    }
+  }
+  return filled
+    .map((values, at) => ({ title: titles[at] ?? '', values, skipped: body.length - values.length }))
+    .filter((column) => isMeasured(column, filled.length))
 }
 
 /** The row before the first number is not that of the titles if it has their units, or what stands for failed measurements. */
 function splitAt(
   rows: readonly Row[],
-  begin: number,
+  firstNumber: number,
 ): { readonly titles: readonly string[]; readonly body: readonly Row[] } {
-  const [above = [], titles = []] = [rows[begin - 2]?.cells, rows[begin - 1]?.cells]
+  const cellsAt = (at: number): readonly string[] => rows[at]?.cells ?? []
+  const isLikeAbove = (at: number): boolean =>
+    at > 0 && cellsAt(at).length > 0 && cellsAt(at).length === cellsAt(at - 1).length
   const isUnit = (cell: string): boolean => cell === '' || (wordsIn(cell).length === 1 && unitIn(cell) !== undefined)
   const isFailure = (cell: string): boolean => NOTHING.test(cell) || ERROR_CODE.test(cell)
-  if (above.length === 0 || above.length !== titles.length) return { titles, body: rows.slice(begin) }
-  if (titles.every(isFailure)) return splitAt(rows, begin - 1)
+  let at = firstNumber - 1
+  while (isLikeAbove(at) && cellsAt(at).every(isFailure)) at--
+  const titles = cellsAt(at)
+  const hasUnits = isLikeAbove(at) && titles.every(isUnit)
   return {
-    titles: titles.every(isUnit) ? above.map((title, at) => `${title} ${titles[at]}`) : titles,
-    body: rows.slice(begin),
+    titles: hasUnits ? cellsAt(at - 1).map((title, column) => `${title} ${titles[column]}`) : titles,
+    body: rows.slice(at + 1),
   }
 }
 
@@ -167,7 +181,7 @@ function isNumber(text: string): boolean {
 
 /** One file writes its numbers in one way, so one number that is clear decides for those that are not. */
 function decimalMarkIn(columns: readonly Column[]): DecimalMark {
-  let doubtful: { readonly place: string; readonly text: string } | undefined
+  let doubtful: Cell | undefined
   for (const { values } of columns) {
     for (const value of values) {
       const mark = decimalMarkOf(value.text)

@@ -91,6 +91,10 @@ test.for([
   expect(() => parseLatencies(text)).toThrow(problem)
 })
 
+test('a column that begins with 50,000 missing values: keeps its title and its unit', () => {
+  expect(parseLatencies(`seconds\n${'NaN\n'.repeat(50_000)}0.002\n`)).toMatchObject({ w: { ms: [1] } })
+})
+
 test('200,000 latencies: are an ordinary file', () => {
   expect(parseLatencies(`ms\n${'2\n'.repeat(200_000)}`)).toMatchObject({ w: { ms: { length: 200_000 } } })
 })
