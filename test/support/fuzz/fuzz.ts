@@ -2,7 +2,7 @@
  * Fuzzes a parser with valid inputs that are mutated, nested and repeated. Each input has to give a result or a coded error, and
  * both the processor time and the size of the result have to follow the size of the input.
  *
- * Processor time belongs to the whole process, so a test that calls `fuzz` needs a process of its own.
+ * Node.js 20 tells only the processor time of the whole process, so a test that calls `fuzz` needs a process of its own.
  */
 import { types } from 'node:util'
 import { createContext, Script } from 'node:vm'
@@ -133,13 +133,19 @@ async function bestTry(parser: Parser, input: Buffer): Promise<{ readonly ms: nu
   const budgetMs = FIXED_MS + (parser.searchMs ?? 0) + MS_PER_BYTE * input.length
   let bestMs = Infinity
   for (let tries = 0; tries < TRIES; tries++) {
-    const before = process.cpuUsage()
+    const beforeMs = processorMs()
     const result = await outcomeOf(parser, input)
-    const { user, system } = process.cpuUsage(before)
-    bestMs = Math.min(bestMs, (user + system) / 1_000)
+    bestMs = Math.min(bestMs, processorMs() - beforeMs)
     if (bestMs <= budgetMs) return { ms: bestMs, result }
   }
   throw new Error(`${input.length} bytes take ${Math.round(bestMs)} ms, and may take ${Math.round(budgetMs)}`)
+}
+
+/** Parsers run on this thread. The compiler and the collector work on others, at times for several tries in a row. */
+function processorMs(): number {
+  const { user, system } =
+    (process as { threadCpuUsage?: () => NodeJS.CpuUsage }).threadCpuUsage?.() ?? process.cpuUsage()
+  return (user + system) / 1_000
 }
 
 const watched: { work?: () => unknown } = createContext({})
