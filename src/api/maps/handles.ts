@@ -9,7 +9,7 @@ import { RecentMap } from '../../core/base/recent-map.ts'
 import { checkObject, shown } from '../../core/base/shape.ts'
 import type { Coordinator } from '../../core/coordinator/coordinator.ts'
 import type { Datatype } from '../../core/model/datatypes/datatype.ts'
-import { grownFleet, proveInFleet, withAbsentMembers } from '../../core/model/membership/grown-fleet.ts'
+import { grownFleet, proveNewInFleet, withAbsentMembers } from '../../core/model/membership/grown-fleet.ts'
 import type { Membership } from '../../core/model/membership/membership.ts'
 import { fitsAllKeys, proveQuorums } from '../../core/model/membership/prove-quorums.ts'
 import type { KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -511,7 +511,7 @@ export class KeyspaceHandles {
     const { n, read, write } = named
     const { members } = isFleet ? grownFleet({ n, read, write }, membership) : membership
     const definition = offer ?? definitionFor(name, named, { cluster: { ...membership, members }, isFleet })
-    const prove = isFleet ? proveInFleet : proveQuorums
+    const prove = isFleet ? proveNewInFleet : proveQuorums
     prove({ definition, strategy }, membership)
     return definition
   }

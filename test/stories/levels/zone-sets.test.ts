@@ -110,7 +110,10 @@ test('a fleet that has its n members in fewer zones than a set names: serves it,
     const both = { n: 3, write: 'any of @eu and any of @us' }
     await rack.fleet('abc', { zone: 'eu' })
     await sleep(35_000)
-    expect(() => rack.node('a').map('typo', { n: 3, write: 'majority of @ue' })).toThrow(/no zone @ue: use @eu/)
+    for (const write of ['majority of @ue', 'any of @ue and any of @su'])
+      expect(() => rack.node('a').map('typo', { n: 3, write })).toThrow(/no zone @ue: use @eu/)
+    await rack.node('a').map('serving').set('first', 1)
+    await expect(rack.node('a').alterKeyspace('serving', both)).rejects.toThrow(/no zone @us/)
     await rack.node('a').map('orders', both).setMany(PAIRS)
     expect(warningsOf(rack, 'a')).toContain('name zone us, which the cluster lacks')
     await rack.fleet('def', { zone: 'us' })
@@ -169,6 +172,8 @@ describe('a zone that a fleet has dropped behind a cut', () => {
             expect.stringContaining('zone-z'),
           ])
       }
+      const write = 'any of @x and any of @y and any of @z'
+      await expect(rack.node('a').map('later', { n: 3, write }).set('first', 1)).rejects.toThrow(/no zone @z/)
       await flags.set('sale', 'soon', { level: '2 of (any of @x, any of @y, any of @z)' })
       rack.heal()
       await sleep(90_000)

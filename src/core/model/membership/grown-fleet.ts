@@ -9,9 +9,10 @@ import type { Layout } from '../quorum/level.ts'
 import { isExpression, zonesIn } from '../quorum/quorum-text.ts'
 import type { Membership } from './membership.ts'
 import { placesOf } from './places.ts'
-import { awaitsMembers, grownCopies, proveOn, proveQuorums } from './prove-quorums.ts'
+import { awaitsMembers, awaitsZones, grownCopies, proveOn, proveQuorums } from './prove-quorums.ts'
 
 type Present = Pick<Membership, 'layout' | 'members'>
+type Unproved = Pick<ResolvedKeyspace, 'definition' | 'strategy'>
 
 /** A fleet with the members that these options count, and with all that they name. */
 export function grownFleet<V>(options: HandleOptions<V>, present: Present): ClusterShape {
@@ -42,11 +43,20 @@ export function withAbsentMembers<V>(options: HandleOptions<V>, present: Present
  * As `proveQuorums`. A fleet that awaits members also takes quorums that would work once it has `n`. Until its members fit, calls
  * wait for all replicas (`pairsOn`).
  */
-export function proveInFleet(resolved: Pick<ResolvedKeyspace, 'definition' | 'strategy'>, fleet: Present): void {
+export function proveInFleet(resolved: Unproved, fleet: Present): void {
+  proveOrAwait(resolved, fleet, awaitsMembers)
+}
+
+/** The same for a keyspace that is about to be created, which can also await zones. One that serves is not altered to wait for them. */
+export function proveNewInFleet(resolved: Unproved, fleet: Present): void {
+  proveOrAwait(resolved, fleet, (...given) => awaitsMembers(...given) || awaitsZones(...given))
+}
+
+function proveOrAwait(resolved: Unproved, fleet: Present, awaits: typeof awaitsMembers): void {
   const { definition } = resolved
   const error = errorOf(() => proveQuorums(resolved, fleet))
   if (error === undefined) return
-  if (!awaitsMembers(definition, fleet.layout)) throw error
+  if (!awaits(definition, fleet.layout)) throw error
   const grown = withCopies(definition, grownCopies(definition, fleet.layout))
   let disjoint: QuorateError | undefined
   for (const layout of likelyLists(grown)) {

@@ -16,6 +16,7 @@ import type { Membership } from './membership.ts'
 import { inEffect, placementOf, settledIn, wantedCopies, type PreferenceList } from './placement.ts'
 import { meets, type Expression } from '../quorum/expression.ts'
 import { namedAfterMove, publicName } from './places.ts'
+import { lostZonesIn } from './zones.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit, zonesIn } from '../quorum/quorum-text.ts'
@@ -93,7 +94,7 @@ export function checkNewKeyspace(definition: KeyspaceDefinition, cluster: Member
   if (leader !== true && n > copiesMax(withUsualMembers(cluster, isFleet ? n : undefined))) {
     throw invalid(`n is ${n}, and ${whyNoMoreCopies(cluster, cluster.layout.now.holders.length)}`)
   }
-  checkOrAwait(definition, cluster, isFleet)
+  if (!isFleet || !awaitsZones(definition, cluster.layout)) checkOrAwait(definition, cluster, isFleet)
 }
 
 /** As `checkQuorums`, unless a fleet still awaits the members that the quorums name. */
@@ -106,19 +107,27 @@ export function grownCopies(definition: KeyspaceDefinition, { now }: ClusterLayo
   return definition.leader === true ? Math.max(definition.n, USUAL_COPIES) : wantedCopies(definition, now)
 }
 
-/**
- * Whether a fleet has fewer holders than a keyspace has copies, or has yet to get one in a zone that the quorums name. Such a zone
- * counts as misspelt, unless a member has it, or the quorums name more zones than the members have.
- */
+/** Whether a fleet has fewer holders than a keyspace has copies, or is about to get its first one in a zone that the quorums name. */
 export function awaitsMembers(definition: KeyspaceDefinition, layout: ClusterLayout): boolean {
   const { read, write } = definition
   const { now, members } = layout
-  if (now.holders.length < grownCopies(definition, layout)) return true
-  const zonesOf = (some: readonly number[]): ReadonlySet<string> =>
-    new Set(some.map((at) => members[at]?.zone ?? '').filter((zone) => zone !== ''))
-  const [named, held, present] = [zonesIn(read, write), zonesOf(now.holders), zonesOf(presentIn(layout))]
-  if (named.every((zone) => held.has(zone))) return false
-  return named.every((zone) => present.has(zone)) || (present.size > 0 && named.length > present.size)
+  const isIn = (some: readonly number[], zone: string): boolean => some.some((at) => members[at]?.zone === zone)
+  const missing = zonesIn(read, write).filter((zone) => !isIn(now.holders, zone))
+  return (
+    now.holders.length < grownCopies(definition, layout) ||
+    (missing.length > 0 && missing.every((zone) => isIn(presentIn(layout), zone)))
+  )
+}
+
+/**
+ * Whether a fleet has some of the zones that a new keyspace names, and too few for the others to be misspelt. A fleet with a size
+ * gets no further holders, and a zone that was lost has to be given up.
+ */
+export function awaitsZones({ read, write }: KeyspaceDefinition, layout: ClusterLayout): boolean {
+  const named = zonesIn(read, write)
+  if (layout.fleet?.size !== undefined || lostZonesIn(layout).some((zone) => named.includes(zone))) return false
+  const present = new Set(presentIn(layout).flatMap((at) => layout.members[at]?.zone || []))
+  return named.length > present.size && named.some((zone) => present.has(zone))
 }
 
 /** The expressions of a canonical text, one for each zone that a coordinator could be in. */
