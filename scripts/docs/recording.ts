@@ -16,7 +16,7 @@ import { openBrowser } from '../../test/real/explorer/browser.ts'
 const OUTPUT = fileURLToPath(new URL('../../docs/story.webp', import.meta.url))
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 const PORT = 7300
-const SIZE = { width: 1000, height: 804 }
+const SIZE = { width: 1000, height: 880 }
 /** Pictures that follow each other faster are left out. */
 const FRAME_MS = 120
 const WAIT_MS_MAX = 350

@@ -99,5 +99,5 @@ function barsOf(results: readonly HomeResult[]): Bars {
 
 function labelOf(name: string, options: MapOptions<number>): string {
   if ('write' in options) return `write: ${options.write}`
-  return 'r' in options ? `best counts: R = ${options.r}, W = ${options.w}` : name
+  return 'r' in options ? `best numbers: R = ${options.r}, W = ${options.w}` : name
 }
