@@ -20,7 +20,7 @@ test.for([
   ['a move of which it sees only the end', [{ now: WITHOUT_D }], true, false],
   ['one move, and the end of another', [{ now: ALL, next: WITHOUT_D }, { now: WITHOUT_C }], true, false],
 ] as const)('after %s', ([, roles, hasCaughtUp, staysHeir]) => {
-  const membership = membershipOf([...'abcd'].map((id) => ({ id, zone: '' })))
+  const membership = membershipOf('abcd'.split('').map((id) => ({ id, zone: '' })))
   const reservation = new DotReservation(INCARNATION, new SimDisk(new Random(1)), [])
   const heir = new ActorHeir({
     index: 0,
