@@ -51,7 +51,7 @@ test.for([
   inRack({}, async (rack) => {
     wire(rack)
     await rack.named('abc')
-    const options = { ttlMs: MINUTE, timeoutMs: 30_000 }
+    const options = { ttlMs: MINUTE }
     const maps = [rack.node('a').map('cache', options), rack.node('a').map('seats', { ...options, mode: 'cp' })]
     for (const map of maps) await map.setMany(KEYS.map((key) => [key, PAGE] as const))
     await sleep(5 * MINUTE)
