@@ -19,7 +19,7 @@ export function holds<Example>(
   try {
     assert(property, given(options))
   } catch (error) {
-    throw new Error(`${String(error)}\n\n${replay}`, { cause: error })
+    throw failure(error, replay)
   }
 }
 
@@ -32,8 +32,15 @@ export async function holdsAsync<Example>(
   try {
     await assert(property, given(options))
   } catch (error) {
-    throw new Error(`${String(error)}\n\n${replay}`, { cause: error })
+    throw failure(error, replay)
   }
+}
+
+/** It begins with what the example threw, since a JSON report and the summary of `.ci/run` leave causes out. */
+function failure(error: unknown, replay: string): Error {
+  const { cause } = error as Error
+  const thrown = cause instanceof Error ? `${cause.message.split('\n', 1).join('')}\n` : ''
+  return new Error(`${thrown}${String(error)}\n\n${replay}`, { cause: error })
 }
 
 function given<Example>(options: Parameters<Example>): Parameters<Example> {
