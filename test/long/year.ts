@@ -6,8 +6,7 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { getHeapSpaceStatistics } from 'node:v8'
 import type { Command, Input } from '../../src/cli/terminal/command.ts'
 import { columns, type Output } from '../../src/cli/terminal/output.ts'
 import { connect, type Node, type Store } from '../../src/index.ts'
@@ -18,6 +17,7 @@ import { Controller } from '../search/platform/controller.ts'
 import { inFolder } from '../search/platform/platform.ts'
 import { Pods, SECRET, type Pod } from '../search/platform/pods.ts'
 import { runScript } from '../support/script.ts'
+import { collectGarbage } from '../support/garbage.ts'
 
 const FLEETS = { 'with volumes': 'volume', 'without volumes': 'ephemeral' } as const
 const MONTH_DAYS = 30
@@ -39,9 +39,6 @@ type Month = Readonly<Record<(typeof FIGURES)[number], number>>
  * afterwards (docs/reference/limits.md). The heap also holds the client's bounded cache of contexts, which fills during the year.
  */
 const GROWTH_MAX: Month = { 'disk bytes': 2_500, 'set bytes': 64, 'add bytes': 224, 'layout bytes': 10, 'heap kB': 600 }
-
-setFlagsFromString('--expose-gc')
-const collectGarbage = runInNewContext('gc') as () => void
 
 /** Without machine code, which V8 goes on compiling for months of virtual time, as rare functions become hot. */
 function heapBytes(): number {

@@ -1,12 +1,8 @@
 /** Memory: flat over many calls, whoever ends them. */
 import { setMaxListeners } from 'node:events'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { freshKeyspace, listOf, sharedCluster } from '../../support/clusters.ts'
-
-setFlagsFromString('--expose-gc')
-const collect = runInNewContext('gc') as () => void
+import { collectGarbage } from '../../support/garbage.ts'
 
 const cluster = sharedCluster({ timeoutMs: 60_000 })
 const KEYS = 50
@@ -14,7 +10,7 @@ const KEYS = 50
 async function heapUsed(): Promise<number> {
   // Two turns, so that what waits for the end of one is gone.
   for (let i = 0; i < 2; i++) await new Promise((resolve) => setImmediate(resolve))
-  collect()
+  collectGarbage()
   return process.memoryUsage().heapUsed
 }
 

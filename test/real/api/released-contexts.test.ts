@@ -6,13 +6,10 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
 import type { MapOptions } from '../../../src/index.ts'
+import { collectGarbage } from '../../support/garbage.ts'
 
-setFlagsFromString('--expose-gc')
-const gc = runInNewContext('gc') as () => void
 const context = new AsyncLocalStorage<object>()
 const requests = new Map<string, WeakRef<object>>()
 const newFolder = (): string => mkdtempSync(path.join(tmpdir(), 'contexts-'))
@@ -33,7 +30,7 @@ async function kept(): Promise<readonly string[]> {
   let names: string[] = []
   for (let turns = 10; turns > 0; turns--) {
     await sleep(10)
-    gc()
+    collectGarbage()
     names = [...requests].flatMap(([name, own]) => (own.deref() === undefined ? [] : [name]))
     if (names.length === 0) break
   }

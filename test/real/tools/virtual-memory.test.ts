@@ -2,16 +2,14 @@
 import { createServer, get } from 'node:http'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { startLocalCluster } from '../../../src/index.ts'
 import { runVirtual } from '../../../src/tools/virtual/world.ts'
+import { collectGarbage } from '../../support/garbage.ts'
 
 async function collect(): Promise<void> {
   await sleep(0)
-  setFlagsFromString('--expose-gc')
-  ;(runInNewContext('gc') as () => void)()
+  collectGarbage()
 }
 
 test('a world that ends while an HTTP server has a request open: is collected', async () => {

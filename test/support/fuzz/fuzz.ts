@@ -2,12 +2,14 @@
  * Fuzzes a parser with valid inputs that are mutated, nested and repeated. Each input has to give a result or a coded error, and
  * both the processor time and the size of the result have to follow the size of the input.
  *
- * Node.js 20 tells only the processor time of the whole process, so a test that calls `fuzz` needs a process of its own.
+ * A test that calls `fuzz` needs a process of its own, since some machines tell only the processor time of a whole process.
  */
 import { types } from 'node:util'
 import { createContext, Script } from 'node:vm'
 import fc from 'fast-check'
+import { collectGarbage } from '../garbage.ts'
 import { holdsAsync } from '../property.ts'
+import { threadMs } from './thread-time.ts'
 
 /** Puts a part inside itself, so many levels deep. */
 export type Nesting = (part: Buffer, depth: number) => Buffer
@@ -133,19 +135,14 @@ async function bestTry(parser: Parser, input: Buffer): Promise<{ readonly ms: nu
   const budgetMs = FIXED_MS + (parser.searchMs ?? 0) + MS_PER_BYTE * input.length
   let bestMs = Infinity
   for (let tries = 0; tries < TRIES; tries++) {
-    const beforeMs = processorMs()
+    // A collection of what earlier inputs left goes on in steps, and would fall into all tries.
+    if (tries === 1) collectGarbage()
+    const beforeMs = threadMs()
     const result = await outcomeOf(parser, input)
-    bestMs = Math.min(bestMs, processorMs() - beforeMs)
+    bestMs = Math.min(bestMs, threadMs() - beforeMs)
     if (bestMs <= budgetMs) return { ms: bestMs, result }
   }
   throw new Error(`${input.length} bytes take ${Math.round(bestMs)} ms, and may take ${Math.round(budgetMs)}`)
-}
-
-/** Parsers run on this thread. The compiler and the collector work on others, at times for several tries in a row. */
-function processorMs(): number {
-  const { user, system } =
-    (process as { threadCpuUsage?: () => NodeJS.CpuUsage }).threadCpuUsage?.() ?? process.cpuUsage()
-  return (user + system) / 1_000
 }
 
 const watched: { work?: () => unknown } = createContext({})

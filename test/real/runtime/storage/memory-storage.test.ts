@@ -1,10 +1,9 @@
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import type { StoredRecord } from '../../../../src/core/model/records/record.ts'
 import { MemoryStorage } from '../../../../src/runtime/storage/memory/memory-storage.ts'
 import { storageContract } from '../../../support/contract/storage.ts'
 import { committed, plain, range } from '../../../support/contract/storage-model.ts'
+import { collectGarbage } from '../../../support/garbage.ts'
 
 const IDENTITY = { clusterId: 'cluster', replicaId: 'replica', incarnation: 7 }
 
@@ -12,10 +11,8 @@ storageContract('memory', async () => ({ storage: new MemoryStorage({ identity: 
 
 /** Heap and buffers in use, after the garbage is gone. */
 function memoryInUse(): number {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
-  collect()
-  collect()
+  collectGarbage()
+  collectGarbage()
   const { heapUsed, external } = process.memoryUsage()
   return heapUsed + external
 }
