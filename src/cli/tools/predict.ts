@@ -191,10 +191,11 @@ async function textIn(file: string): Promise<string> {
 }
 
 function columnsText(columns: readonly TakenColumn[]): string {
-  const lines = columns.map(({ title, skipped, use, unitMs }) => {
+  const lines = columns.map(({ title, skipped, use, unitMs, hasDecimalCommas = false }) => {
     const unit = ['ns', 'µs', 'ms', 's'][Math.round(Math.log10(unitMs) / 3) + 2]
     const note = skipped === 0 ? '' : `. Cells without a value are left out: ${skipped}`
-    return `column ${title === '' ? 'without a title' : JSON.stringify(title)}: ${use}, in ${unit} unless a cell has a unit${note}\n`
+    const commas = hasDecimalCommas ? '. A comma is read as the decimal mark' : ''
+    return `column ${title === '' ? 'without a title' : JSON.stringify(title)}: ${use}, in ${unit} unless a cell has a unit${commas}${note}\n`
   })
   return lines.join('')
 }

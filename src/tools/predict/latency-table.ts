@@ -2,7 +2,7 @@
 import { invalid } from '../../core/base/errors.ts'
 import type { Samples } from './distribution.ts'
 import type { ReplicaLatencies } from './latencies.ts'
-import { decimalMarkOf, millisecondsOf, unitIn, wordsIn, type DecimalMark } from './measured-latency.ts'
+import { decimalMarkOf, millisecondsOf, spacesIn, unitIn, wordsIn, type DecimalMark } from './measured-latency.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
 
 /** One row of cells, and its location, such as `line 3`. */
@@ -18,6 +18,8 @@ export interface TakenColumn {
   readonly skipped: number
   readonly use: string
   readonly unitMs: number
+  /** Omitted unless it has them, since `1,10` could also be two cells. */
+  readonly hasDecimalCommas?: true
 }
 
 export type OnColumn = (column: TakenColumn) => void
@@ -68,9 +70,10 @@ export function latenciesOfRows(rows: readonly Row[], onColumn: OnColumn): Repli
     columns.find(({ title }) => isMeant(title.trim().toLowerCase()))
   const legs = LEGS.map((leg) => named((title) => title === leg || (leg !== 'w' && title === 'ars')))
   const mark = decimalMarkIn(columns)
+  const commas = mark === ',' && ({ hasDecimalCommas: true } as const)
   if (legs.every((column) => column !== undefined)) {
     for (const [at, { title, skipped }] of legs.entries())
-      onColumn({ title, skipped, use: `leg ${LEGS[at]}`, unitMs: 1 })
+      onColumn({ title, skipped, use: `leg ${LEGS[at]}`, unitMs: 1, ...commas })
     // Here the title "s" is no unit.
     const [w, a, r, s] = legs.map((column) => samplesOf({ ...column, title: '' }, mark)) as [
       Samples,
@@ -81,7 +84,7 @@ export function latenciesOfRows(rows: readonly Row[], onColumn: OnColumn): Repli
     return { w, a, r, s }
   }
   const taken = (column: Column, use: string): Samples => {
-    onColumn({ title: column.title, skipped: column.skipped, use, unitMs: unitIn(column.title) ?? 1 })
+    onColumn({ title: column.title, skipped: column.skipped, use, unitMs: unitIn(column.title) ?? 1, ...commas })
     return halfOf(column, mark)
   }
   // Beside a column that is called a latency, `reads` and `writes` without a unit are counts.
@@ -123,7 +126,10 @@ function halfOf(column: Column, mark: DecimalMark): Samples {
 
 /** Titles are the last row before the first one with a number. */
 function columnsOf(rows: readonly Row[]): Column[] {
-  const begin = rows.findIndex(({ cells }, at) => cells.some((cell) => isNumber(cell) || (at > 0 && FAILED.test(cell))))
+  // Among other titles, `timeout` or `failed` can be one too.
+  const begin = rows.findIndex(({ cells }, at) =>
+    cells.some((cell) => isNumber(cell) || ((at > 0 || cells.length === 1) && FAILED.test(cell))),
+  )
   const [first] = rows
   if (begin === -1 || first === undefined) {
     const found = first === undefined ? 'it is empty' : `${first.place} is ${shown(first.cells.join(' '))}`
@@ -157,6 +163,7 @@ function splitAt(
   const isFailure = (cell: string): boolean => NOTHING.test(cell) || ERROR_CODE.test(cell)
   let at = firstNumber - 1
   while (isLikeAbove(at) && cellsAt(at).every(isFailure)) at--
+  if (at === 0 && cellsAt(at).every((cell) => NOTHING.test(cell))) return { titles: [], body: rows }
   const titles = cellsAt(at)
   const hasUnits = isLikeAbove(at) && titles.every(isUnit)
   return {
@@ -194,9 +201,20 @@ function decimalMarkIn(columns: readonly Column[]): DecimalMark {
   throw invalid(`${place}: ${shown(text)} can have decimals or thousands: write it with a point, or without a mark`)
 }
 
+/** Whether it is like `write_ms read_ms`, and not like `read/write latency`. */
+function areTwoTitles(title: string): boolean {
+  const parts = title.split(' ').map((part) => wordsIn(part).join(' '))
+  const [write, read] = [WRITE, READ].map((words) => parts.findIndex((part) => words.test(part)))
+  return write !== -1 && read !== -1 && write !== read && !parts.some((part) => part === 'and' || part === 'or')
+}
+
 function samplesOf({ title, values }: Column, mark: DecimalMark): Samples {
   const unitMs = unitIn(title) ?? 1
+  const hasTwoTitles = areTwoTitles(title)
   const ms = values.map(({ place, text }) => {
+    const spaces = spacesIn(text)
+    if (spaces === 'separators' || (spaces === 'groups' && hasTwoTitles))
+      throw invalid(`${place}: ${shown(text)} has several numbers: separate the columns by commas, semicolons or tabs`)
     const value = millisecondsOf(text, mark, unitMs)
     if (value === undefined) {
       const count = values.filter((cell) => !isNumber(cell.text)).length

@@ -20,6 +20,9 @@ const LATENCY = /^([+-]?[\d.,' \u00a0\u202f]*\d(?:e[+-]?\d+)?)\s*([a-zµμ]*)$/i
 /** Groups of three digits in front of the decimals, or instead of them. */
 const GROUPS = /[' \u00a0\u202f]/g
 
+/** A space stands between groups of three digits, counted from the decimal separator. */
+const GROUPED = /^\d{1,3}(?: \d{3})+(?:[.,]\d+)?$|^\d+[.,](?:\d{3} )+\d{1,3}$/
+
 /** The decimal separator. */
 export type DecimalMark = '.' | ','
 
@@ -47,6 +50,13 @@ export function millisecondsOf(text: string, mark: DecimalMark, unitMs: number):
   const number = Number(digits.replace(GROUPS, '').replaceAll(thousands, '').replace(mark, '.'))
   // Without the rounding 0.3 s would be 300.00000000000006 ms or the like.
   return Number.isFinite(number) ? Number((number * factor).toPrecision(15)) : undefined
+}
+
+/** What the spaces between the digits of a text can be; `undefined` if it has none. `120 110` may also be two numbers. */
+export function spacesIn(text: string): 'groups' | 'separators' | undefined {
+  const digits = LATENCY.exec(text)?.[1]?.replace(/^[+-]? */, '') ?? ''
+  if (!digits.includes(' ')) return undefined
+  return GROUPED.test(digits) ? 'groups' : 'separators'
 }
 
 /** Milliseconds in the unit that a column's title names, such as `latency_ms`, `latencyMs` or `Dauer [s]`. */

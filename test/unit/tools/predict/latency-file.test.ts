@@ -31,6 +31,9 @@ describe('one column', () => {
     ['beside seconds since 1970', '1714550400,12.5\n1714550410,13'],
     ['beside a time, with semicolons', 'Zeit;Latenz (ms)\n10:00;12,5\n10:01;13,0'],
     ['beside other numbers, by its title', 'count\tlatency_ms\n100\t12.5\n90\t13'],
+    ['with spaces between thousands', 'latency us\n12 500\n13 000,0'],
+    ['with spaces between thousands, and both uses in its title', 'read/write us\n12 500\n13 000'],
+    ['with spaces between decimals', '0.012 5 s\n0.013 000 s'],
     ['with gaps', 'ms\n12.5\nNaN\n\nnull\n13'],
     ['with the separator of a spreadsheet', 'sep=;\nlatency;\n12,5;\n13;'],
     ['as JSON', '[12.5, 13]'],
@@ -76,6 +79,12 @@ test.for([
   ['12\n-3', 'line 2: the latency "-3" is negative'],
   ['ms\n1,234\n2,345', 'line 2: "1,234" can have decimals or thousands'],
   ['a,b\n1,2\n3,4', 'several columns of numbers (a, b): call two of them write and read'],
+  ['write read\n20 10', 'line 2: "20 10" has several numbers: separate the columns by commas'],
+  ['write_ms read_ms\n120 110', 'line 2: "120 110" has several numbers'],
+  ['20.5 10.5', 'line 1: "20.5 10.5" has several numbers'],
+  ['20.5 100', 'line 1: "20.5 100" has several numbers'],
+  ['1714550400  12', 'line 1: "1714550400  12" has several numbers'],
+  ['timeout\n12', 'line 1: "timeout" is not a latency'],
   ['[12, "fast"]', 'item 2: "fast" is not a latency'],
   ['{"w": ', 'not valid JSON'],
   ['{"w": [-1], "ars": [1]}', 'w.ms[0] is -1'],
@@ -93,6 +102,15 @@ test.for([
 
 test('a column that begins with 50,000 missing values: keeps its title and its unit', () => {
   expect(parseLatencies(`seconds\n${'NaN\n'.repeat(50_000)}0.002\n`)).toMatchObject({ w: { ms: [1] } })
+})
+
+test.for([
+  ['NaN\nNaN\n12', { title: '', skipped: 2 }],
+  ['1,10\n2,11', { title: '', skipped: 0, hasDecimalCommas: true }],
+] as const)('%j: is reported as %j', ([text, column]) => {
+  const taken: unknown[] = []
+  readLatencies(text, undefined, (one) => taken.push(one))
+  expect(taken).toMatchObject([column])
 })
 
 test('200,000 latencies: are an ordinary file', () => {
