@@ -52,7 +52,7 @@ export function failureOf(error: unknown, setting: Setting): Failure {
     return { exitCode: EXIT_FAILED, line: message, data: result }
   }
   if (error instanceof QuorateError) {
-    const line = oneLine(`${error.code}: ${sentence(error.message)}${nextStep(error, setting)}`)
+    const line = oneLine(`${error.code}: ${sentence(withoutMark(error.message))}${nextStep(error, setting)}`)
     return {
       exitCode: EXIT_FAILED,
       line,
