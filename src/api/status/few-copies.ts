@@ -101,7 +101,7 @@ function unfitQuorums(layout: ClusterLayout, definitions: readonly KeyspaceDefin
     if (layout.fleet !== undefined || layout.lossIn === undefined) {
       const missing = missingFor(definition, layout)
       const n = grownCopies(definition, layout)
-      if (missing.length > 0 || layout.now.holders.length < n) return [unfitYet({ name, n }, missing)]
+      if (missing.length > 0 || layout.now.holders.length < n) return [unfitYet({ name, n }, missing, layout)]
     }
     const remedy =
       leader === true
@@ -122,10 +122,17 @@ function missingFor({ read, write }: KeyspaceDefinition, layout: ClusterLayout):
   return [...zones.map((zone) => `zone ${zone}`), ...replicas.map((name) => `replica ${name}`)]
 }
 
-function unfitYet({ name, n }: Pick<KeyspaceDefinition, 'name' | 'n'>, missing: readonly string[]): string {
+function unfitYet(
+  { name, n }: Pick<KeyspaceDefinition, 'name' | 'n'>,
+  missing: readonly string[],
+  { fleet, now }: ClusterLayout,
+): string {
   const why =
     missing.length === 0 ? `are meant for ${n} replicas` : `name ${missing.join(', ')}, which the cluster lacks`
-  return `keyspace ${name}: its quorums ${why}, so its calls need all replicas. Start those processes, or change the quorums with quorate alter ${name}`
+  // Further processes would only be spares.
+  const isFull = fleet?.isPinned !== true && now.holders.length >= (fleet?.size ?? Infinity)
+  const start = isFull ? 'Raise QUORATE_SIZE and start' : 'Start'
+  return `keyspace ${name}: its quorums ${why}, so its calls need all replicas. ${start} those processes, or change the quorums with quorate alter ${name}`
 }
 
 function pendingZones(layout: ClusterLayout, definitions: readonly KeyspaceDefinition[]): readonly string[] {

@@ -3,7 +3,7 @@
  * has been away. Members leave by intent or by time, never because they cannot be reached at one moment.
  */
 import { presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
-import { isIn } from '../model/membership/member-set.ts'
+import { isIn, NO_MEMBERS } from '../model/membership/member-set.ts'
 import { indexOf } from '../model/membership/membership.ts'
 import { hasOnlyCopy } from '../model/membership/placement.ts'
 import { placesIn, publicName } from '../model/membership/places.ts'
@@ -17,6 +17,8 @@ import { namesReplicas } from '../model/quorum/quorum-text.ts'
 import { hasReachedTarget } from '../reconfiguration/plan.ts'
 import { findRoleProblem, rolesFor } from '../reconfiguration/roles.ts'
 
+const AWAITS_TRIAL: RequestResult = { verdict: 'later', why: 'new processes first have to run for a few seconds' }
+
 /** Returns the same layout object if nothing has to change. */
 export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): RequestResult {
   const roster = new Roster(layout, facts)
@@ -26,11 +28,16 @@ export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): Reque
   const changed = 'verdict' in wanted && rules === ELASTIC ? (besideSilent(roster, holders) ?? wanted) : wanted
   if (changed !== layout && !('verdict' in changed)) return withShrinking(changed)
   const resting = mayRest(roster, rules)
-  if (resting.length === 0) return changed
+  if (resting.length === 0) return 'verdict' in changed && passesWithTrial(layout, facts) ? AWAITS_TRIAL : changed
   const members = layout.members.map((member, at): Member =>
     resting.includes(at) ? { ...member, intent: 'rests' } : member,
   )
   return { ...layout, members }
+}
+
+/** Whether a refusal ends when the newcomers have had their trial. Its own remedy, which can give up a member, is then not needed. */
+function passesWithTrial(layout: ClusterLayout, facts: FleetFacts): boolean {
+  return facts.young !== NO_MEMBERS && !('verdict' in withFleetTarget(layout, { ...facts, young: NO_MEMBERS }))
 }
 
 /** A silent member that cannot be left out does not keep a stopping one from leaving. */

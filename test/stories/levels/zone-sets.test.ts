@@ -124,6 +124,42 @@ test('a fleet that has its n members in fewer zones than a set names: serves it,
     expect([...read]).toEqual(PAIRS)
   }))
 
+test('a fleet with a size that lacks a zone of a set: says to raise the size, and that helps', () =>
+  inRack({}, async (rack) => {
+    await rack.fleet('abc', { zone: 'eu', size: 3 })
+    await rack.node('a').map('orders', { n: 6, write: 'any of @eu and any of @us' }).setMany(PAIRS)
+    await rack.fleet('def', { zone: 'us', size: 3 })
+    await sleep(35_000)
+    expect(warningsOf(rack, 'a')).toContain(
+      'which the cluster lacks, so its calls need all replicas. Raise QUORATE_SIZE',
+    )
+    for (const name of 'abcdef') {
+      await rack.stop(name)
+      await rack.fleet(name, { zone: name < 'd' ? 'eu' : 'us', size: 6 })
+      await sleep(15_000)
+    }
+    await sleep(35_000)
+    expect(warningsOf(rack, 'a')).toBe('')
+  }))
+
+test('the only member of a needed zone is lost: its successor joins, and does not advise to give it up', () =>
+  inRack({}, async (rack) => {
+    const both = { n: 3, write: 'any of @eu and any of @us' }
+    await Promise.all([rack.fleet('abc', { zone: 'eu' }), rack.fleet('d', { zone: 'us' })])
+    await sleep(35_000)
+    await rack.node('a').map('orders', both).setMany(PAIRS)
+    expect(() => rack.node('a').map('typo', { n: 3, write: 'any of @eu and any of @su' })).toThrow(
+      /^column 23: no zone @su/,
+    )
+    rack.crash('d')
+    await sleep(150_000)
+    await rack.fleet('e', { zone: 'us' })
+    await sleep(15_000)
+    expect(rack.log.filter((line) => line.includes('quorate recover'))).toEqual([])
+    await rack.node('e').map('orders', both).set('later', 1)
+    expect([...(await rack.node('e').map('orders', both).getMany(KEYS))]).toEqual(PAIRS)
+  }))
+
 test('a zone that was misspelt at the first start: is named in a warning, and a restart still opens the map', () =>
   inRack({}, async (rack) => {
     const typo = { write: 'majority of @ue' }

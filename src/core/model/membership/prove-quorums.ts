@@ -16,7 +16,7 @@ import type { Membership } from './membership.ts'
 import { inEffect, placementOf, settledIn, wantedCopies, type PreferenceList } from './placement.ts'
 import { meets, type Expression } from '../quorum/expression.ts'
 import { namedAfterMove, publicName } from './places.ts'
-import { lostZonesIn } from './zones.ts'
+import { lostZonesIn, zonesOfHolders } from './zones.ts'
 import { disjointError, findDisjoint, type Disjoint } from '../quorum/intersect.ts'
 import { dependsOnOwnZone, type Layout } from '../quorum/level.ts'
 import { isFixed, isLevel, namesReplicas, quorumExpression, unfit, zonesIn } from '../quorum/quorum-text.ts'
@@ -67,6 +67,12 @@ function phasesError({ read, write }: Disjoint): QuorateError {
   return new QuorateError('QUORATE_QUORUMS_DISJOINT', message, { read, write })
 }
 
+/** Whether an expression names zones that these replicas lack, and no holder has any of them. More copies would not help then. */
+function lacksOnlyUnknownZones(text: string, { zones }: Layout, cluster: ClusterLayout): boolean {
+  const lacking = zonesIn(text).filter((zone) => !zones.includes(zone))
+  return lacking.length > 0 && !zonesOfHolders(cluster).some((zone) => lacking.includes(zone))
+}
+
 /** The first half of `proveQuorums`: every key's replicas can form the quorums. Throws `QUORATE_INVALID_OPTION`. */
 function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: MembersAndLayout): void {
   const { now, next } = cluster
@@ -78,7 +84,9 @@ function checkQuorums(definition: KeyspaceDefinition, { layout: cluster }: Membe
         try {
           quorumExpression(text, layout)
         } catch (error) {
-          throw roles === now && layout.replicas.length === now.holders.length ? error : unfit(text, layout, error)
+          const isOfAllKeys =
+            layout.replicas.length === now.holders.length || lacksOnlyUnknownZones(text, layout, cluster)
+          throw roles === now && isOfAllKeys ? error : unfit(text, layout, error)
         }
       }
     }
