@@ -28,7 +28,8 @@ export function withFleetTarget(layout: ClusterLayout, facts: FleetFacts): Reque
   const changed = 'verdict' in wanted && rules === ELASTIC ? (besideSilent(roster, holders) ?? wanted) : wanted
   if (changed !== layout && !('verdict' in changed)) return withShrinking(changed)
   const resting = mayRest(roster, rules)
-  if (resting.length === 0) return 'verdict' in changed && passesWithTrial(layout, facts) ? AWAITS_TRIAL : changed
+  const mayPass = 'verdict' in changed && rules === ELASTIC
+  if (resting.length === 0) return mayPass && passesWithTrial(layout, facts) ? AWAITS_TRIAL : changed
   const members = layout.members.map((member, at): Member =>
     resting.includes(at) ? { ...member, intent: 'rests' } : member,
   )
