@@ -12,7 +12,7 @@ const SAMPLE_ROWS = 1_000
 const LENIENT = { record_delimiter: '\n', trim: true, relax_quotes: true, relax_column_count: true } as const
 const SEPARATORS = [';', '\t', ','] as const
 /** More digits in front are seconds since 1970, in a column of their own. */
-const DECIMAL_COMMA = /^"?[+-]?(?:\d{1,8}|\d{1,3}(?:[.' ]\d{3})+),\d+\s*[a-zµμ]*"?$/i
+const DECIMAL_COMMA = /^"?[+-]?(?:\d{1,8}|\d{1,3}(?:[.'’ \u00a0\u202f]\d{3})+),\d+(?:e[+-]?\d+)?\s*[a-zµμ]*"?$/i
 /** As in the title `Latency, ms`. */
 const UNIT_BEHIND = /,\s*[nuµμm]?s(?:ec)?$/i
 

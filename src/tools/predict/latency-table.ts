@@ -126,10 +126,7 @@ function halfOf(column: Column, mark: DecimalMark): Samples {
 
 /** Titles are the last row before the first one with a number. */
 function columnsOf(rows: readonly Row[]): Column[] {
-  // Among other titles, `timeout` or `failed` can be one too.
-  const begin = rows.findIndex(({ cells }, at) =>
-    cells.some((cell) => isNumber(cell) || ((at > 0 || cells.length === 1) && FAILED.test(cell))),
-  )
+  const begin = rows.findIndex(({ cells }, at) => cells.some((cell) => isNumber(cell) || (at > 0 && FAILED.test(cell))))
   const [first] = rows
   if (begin === -1 || first === undefined) {
     const found = first === undefined ? 'it is empty' : `${first.place} is ${shown(first.cells.join(' '))}`
@@ -201,19 +198,20 @@ function decimalMarkIn(columns: readonly Column[]): DecimalMark {
   throw invalid(`${place}: ${shown(text)} can have decimals or thousands: write it with a point, or without a mark`)
 }
 
-/** Whether it is like `write_ms read_ms`, and not like `read/write latency`. */
-function areTwoTitles(title: string): boolean {
-  const parts = title.split(' ').map((part) => wordsIn(part).join(' '))
-  const [write, read] = [WRITE, READ].map((words) => parts.findIndex((part) => words.test(part)))
-  return write !== -1 && read !== -1 && write !== read && !parts.some((part) => part === 'and' || part === 'or')
+/** Whether it is like `write_ms read_ms` or `w a r s`, and not like `read after write`. */
+function areSeveralTitles(title: string): boolean {
+  const parts = title.split(/ +/).map((part) => wordsIn(part).join(' '))
+  const [first = '', second = ''] = parts
+  const areUses = (WRITE.test(first) && READ.test(second)) || (READ.test(first) && WRITE.test(second))
+  return (parts.length === 2 && areUses) || parts.join(' ') === LEGS.join(' ')
 }
 
 function samplesOf({ title, values }: Column, mark: DecimalMark): Samples {
   const unitMs = unitIn(title) ?? 1
-  const hasTwoTitles = areTwoTitles(title)
+  const hasSeveralTitles = areSeveralTitles(title)
   const ms = values.map(({ place, text }) => {
     const spaces = spacesIn(text)
-    if (spaces === 'separators' || (spaces === 'groups' && hasTwoTitles))
+    if (spaces === 'separators' || (spaces === 'groups' && hasSeveralTitles))
       throw invalid(`${place}: ${shown(text)} has several numbers: separate the columns by commas, semicolons or tabs`)
     const value = millisecondsOf(text, mark, unitMs)
     if (value === undefined) {

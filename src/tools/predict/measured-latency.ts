@@ -16,12 +16,12 @@ const UNITS: ReadonlyMap<string, number> = new Map(
     ),
   ),
 )
-const LATENCY = /^([+-]?[\d.,' \u00a0\u202f]*\d(?:e[+-]?\d+)?)\s*([a-zµμ]*)$/i
+const LATENCY = /^([+-]?[\d.,'’ \u00a0\u202f]*\d(?:e[+-]?\d+)?)\s*([a-zµμ]*)$/i
 /** Groups of three digits in front of the decimals, or instead of them. */
-const GROUPS = /[' \u00a0\u202f]/g
+const GROUPS = /['’ \u00a0\u202f]/g
 
 /** A space stands between groups of three digits, counted from the decimal separator. */
-const GROUPED = /^\d{1,3}(?: \d{3})+(?:[.,]\d+)?$|^\d+[.,](?:\d{3} )+\d{1,3}$/
+const GROUPED = /^(?:\d{1,3}(?: \d{3})+|\d{0,4})(?:[.,](?:\d{3} )*\d+)?(?:e[+-]?\d+)?$/i
 
 /** The decimal separator. */
 export type DecimalMark = '.' | ','
@@ -54,7 +54,7 @@ export function millisecondsOf(text: string, mark: DecimalMark, unitMs: number):
 
 /** What the spaces between the digits of a text can be; `undefined` if it has none. `120 110` may also be two numbers. */
 export function spacesIn(text: string): 'groups' | 'separators' | undefined {
-  const digits = LATENCY.exec(text)?.[1]?.replace(/^[+-]? */, '') ?? ''
+  const digits = LATENCY.exec(text)?.[1]?.replace(/^[+-]?[' ]*/, '') ?? ''
   if (!digits.includes(' ')) return undefined
   return GROUPED.test(digits) ? 'groups' : 'separators'
 }
