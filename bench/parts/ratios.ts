@@ -1,6 +1,6 @@
 /**
  * A gate that takes a minute on any machine: messages, bytes and round trips, which are the same in
- * every run, and processor time beside plain work in the same process, round by round. Never wall time.
+ * every run, and processor time beside plain work in the same thread, round by round. Never wall time.
  *
  * A bound that is passed fails the part, and with it the run. What is counted has little room to its bound; processor
  * time has two thirds, since engines and processors differ, and is measured again before it fails.
@@ -11,6 +11,7 @@ import { ByteReader, ByteWriter } from '../../src/runtime/codec/bytes.ts'
 import { readAnswer, readRequest, writeMessage, type MessageLimits } from '../../src/runtime/codec/message-codec.ts'
 import { keyAt, VALUE } from '../harness/cells.ts'
 import { calmRun } from '../harness/calm-run.ts'
+import { threadMs } from '../harness/thread-time.ts'
 import { bytes } from '../harness/units.ts'
 import { MachineBed } from '../micro/machines.ts'
 import { fastPathShares } from './fast-path-share.ts'
@@ -172,10 +173,9 @@ function repeat(times: number, run: () => unknown): () => void {
 }
 
 function cpuUs(run: () => void): number {
-  const before = process.cpuUsage()
+  const beforeMs = threadMs()
   run()
-  const { user, system } = process.cpuUsage(before)
-  return user + system
+  return 1_000 * (threadMs() - beforeMs)
 }
 
 const writer = new ByteWriter()

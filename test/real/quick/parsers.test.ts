@@ -38,7 +38,9 @@ test('the fuzzer finds a decoder that follows references', async () => {
 
 test('the fuzzer finds a parser that takes quadratic time, and one that throws an error without a code', async () => {
   const words = ['a']
-  const quadratic = { valid, words, bytesMax: 2 ** 16, parse: (input: Buffer) => /a+b$/.test(input.toString()) }
+  // It reads only a quarter, so that the largest input ends far within the limit for an endless parser.
+  const parse = (input: Buffer): boolean => /a+b$/.test(input.toString('latin1', 0, input.length / 4))
+  const quadratic = { valid, words, bytesMax: 2 ** 18, parse }
   await expect(fuzz(quadratic, 500)).rejects.toThrow(/^\d+ bytes take \d+ ms, and may take/)
   const uncoded = { valid, parse: (input: Buffer): unknown => JSON.parse(input.toString()) }
   await expect(fuzz(uncoded, 100)).rejects.toHaveProperty('cause.cause.name', 'SyntaxError')

@@ -7,9 +7,9 @@
 import { types } from 'node:util'
 import { createContext, Script } from 'node:vm'
 import fc from 'fast-check'
+import { threadMs } from '../../../bench/harness/thread-time.ts'
 import { collectGarbage } from '../garbage.ts'
 import { holdsAsync } from '../property.ts'
-import { threadMs } from './thread-time.ts'
 
 /** Puts a part inside itself, so many levels deep. */
 export type Nesting = (part: Buffer, depth: number) => Buffer
@@ -36,9 +36,11 @@ export interface Figures {
 }
 
 const BYTES_MAX = 2 ** 20
-/** The budget is some ten times what a sound parser takes, and a quadratic one exceeds it from about 100 kB on. */
-const FIXED_MS = 25
+/** Below this size a pause of the engine outweighs the parser, so only `ENDLESS_MS` applies. */
+const TIMED_BYTES_MIN = 100_000
+/** Some ten times what a sound parser takes. A quadratic one exceeds it at every size that is timed. */
 const MS_PER_BYTE = 0.002
+const FIXED_MS = 25
 /** The parts and characters of a result, for each byte of the input. */
 const RESULT_PER_BYTE = 16
 const RESULT_FIXED = 1_000
@@ -132,7 +134,8 @@ export function between(opening: Uint8Array | string, closing: Uint8Array | stri
 }
 
 async function bestTry(parser: Parser, input: Buffer): Promise<{ readonly ms: number; readonly result: unknown }> {
-  const budgetMs = FIXED_MS + (parser.searchMs ?? 0) + MS_PER_BYTE * input.length
+  const budgetMs =
+    input.length < TIMED_BYTES_MIN ? Infinity : FIXED_MS + (parser.searchMs ?? 0) + MS_PER_BYTE * input.length
   let bestMs = Infinity
   for (let tries = 0; tries < TRIES; tries++) {
     // A collection of what earlier inputs left goes on in steps, and would fall into all tries.

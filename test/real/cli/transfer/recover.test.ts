@@ -11,6 +11,7 @@ import { open, openNode, startLocalCluster, type LocalCluster, type Store } from
 import { freePorts } from '../../../support/ports.ts'
 import { fileOf } from '../../../support/transfer-files.ts'
 import { runCommand, type Ran } from '../../../support/run-command.ts'
+import { PATIENTLY } from '../../../support/patience.ts'
 
 const dataDir = mkdtempSync(path.join(tmpdir(), 'quorate-recover-'))
 const NOWHERE = { urls: {} }
@@ -139,7 +140,7 @@ test('in place, after two replicas have come back empty: names the maps that can
   await Promise.all(['b', 'c'].map((id) => cluster.kill(id)))
   await Promise.all(['b', 'c'].map((id) => cluster.restart(id)))
   await expect
-    .poll(() => a.members().map(({ refuses }) => refuses), { timeout: 30_000 })
+    .poll(() => a.members().map(({ refuses }) => refuses), PATIENTLY)
     .toEqual([[], ['cp-votes'], ['cp-votes']])
   await a.repair()
   await cluster.kill('c')

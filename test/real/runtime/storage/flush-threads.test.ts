@@ -11,6 +11,7 @@ import { CommitLogFile } from '../../../../src/runtime/storage/disk/commit-log-f
 import { acquireLogCalls } from '../../../../src/runtime/storage/disk/log-calls.ts'
 import { committed, KEYSPACE, lww } from '../../../support/contract/storage-model.ts'
 import { newDirectory, openIn } from './level-directories.ts'
+import { PATIENTLY } from '../../../support/patience.ts'
 
 const isLinux = process.platform === 'linux'
 
@@ -30,7 +31,7 @@ test.runIf(isLinux)('a blocked thread pool: writes are flushed, and the next log
       storage.stage({ keyspace: KEYSPACE, key, record: lww(1, key) })
       const done = vi.fn<() => void>()
       storage.commit(done)
-      await vi.waitFor(() => expect(done).toHaveBeenCalledWith(), { timeout: 10_000, interval: 5 })
+      await vi.waitFor(() => expect(done).toHaveBeenCalledWith(), PATIENTLY)
     }
     expect(readdirSync(directory)).toContain('commits-2')
   } finally {
@@ -55,7 +56,7 @@ test.runIf(isLinux)('a blocked thread pool: a write that waits for it logs the r
   const blocked = Array.from({ length: 64 }, () => open(pipe, 'r'))
   const filled = fill()
   try {
-    await vi.waitFor(() => expect(warnings()).toHaveLength(1), { timeout: 10_000, interval: 5 })
+    await vi.waitFor(() => expect(warnings()).toHaveLength(1), PATIENTLY)
   } finally {
     const writer = openSync(pipe, 'r+')
     for (const file of blocked) await (await file).close()

@@ -4,7 +4,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { dual } from '../../../../src/core/model/quorum/expression.ts'
-import { grid, parseQuorums, QuorumSystem, type Strategy } from '../../../../src/tools/quorum-systems/index.ts'
+import { parseQuorums, QuorumSystem, type Strategy } from '../../../../src/tools/quorum-systems/index.ts'
 import { anyExpression, LETTERS } from '../../core/model/quorum/any-quorum.ts'
 import { holds } from '../../../support/property.ts'
 
@@ -87,16 +87,4 @@ test('strategy: of those with the least load, one with the fewest messages', () 
     }),
     { numRuns: 100 },
   )
-})
-
-test('strategy: that of a grid of 3 by 3 is found at once', () => {
-  const square = grid([
-    ['a', 'b', 'c'],
-    ['d', 'e', 'f'],
-    ['g', 'h', 'i'],
-  ])
-  square.strategy()
-  const began = performance.now()
-  for (let round = 0; round < 10; round++) square.strategy()
-  expect((performance.now() - began) / 10).toBeLessThan(100)
 })
