@@ -58,7 +58,7 @@ export interface PutOptions extends CallOptions {
   /**
    * The time until the value expires, in milliseconds, or `Infinity` for no expiry. `'keep'` keeps the expiry of the
    * current value, and has to read the key first. A retry must pass the same `ttlMs`. Deletes do not take this option.
-   * The handle's `ttlMs` by default.
+   * If neither the call nor the handle has one, an `update` keeps the expiry. The handle's `ttlMs` by default.
    */
   readonly ttlMs?: number | 'keep' | undefined
 }
@@ -523,6 +523,14 @@ export interface Lifetime {
   readonly ttlMs?: number | undefined
   /** In Unix milliseconds. */
   readonly expires?: number | undefined
+}
+
+/** The `ttlMs` of an update in an AP keyspace, which keeps the expiry unless the call or its handle names one. */
+export function ttlOfUpdate(
+  { ttlMs }: Pick<PutOptions, 'ttlMs'>,
+  handle: Lifetime | undefined,
+): number | 'keep' | undefined {
+  return ttlMs ?? (handle?.ttlMs === undefined ? 'keep' : undefined)
 }
 
 /** The lifetime that keeps an expiry time: `Infinity` of a value that stays, `undefined` of a key without a value. */

@@ -45,6 +45,8 @@ export interface KeyspaceConfig {
   /** @internal Shared by the handles of the keyspace. */
   readonly order: () => WriteOrder
   readonly newOperation: (keyspace: Keyspace, key: string) => OperationId
+  /** @internal The clock of a call that replaces what it takes for expired (core/peers/clock-offsets.ts). */
+  readonly expiredUpToMs: () => number
   /** The change feeds that the watchers of this process share. */
   readonly feeds: Feeds
   /** The session of an AP handle. */

@@ -344,7 +344,7 @@ export class KeyspaceHandles {
     } = (options ?? {}) as MapOptions<V, HandleLevel> & Pick<ApHandleOptions, 'readFirst'>
     checkBound(maxStaleMs)
     checkReadFirst(readFirst, others.mode)
-    const levels = handleLevelsOf({ level: given, mode: others.mode }, this.#parts.membership.members)
+    const levels = handleLevelsOf(given, this.#parts.membership.members)
     const level = levels.areSeparate ? levels : (levels.write ?? levels.read)
     // A watcher of a handle without options asks the registry first, and a handle with a bound has to work without it.
     const asked =
@@ -533,6 +533,7 @@ export class KeyspaceHandles {
       opened: () => opening.opened,
       opening: () => opening.opening,
       newOperation: (keyspace, key) => coordinator.newOperation(keyspace, key, gate.now),
+      expiredUpToMs: () => coordinator.peers.clockOffsets.expiredUpToMs(gate.now),
       feeds: this.#feeds,
       order: () => this.#orderOf(request.name),
       timeouts: { handleMs: request.local.timeoutMs ?? limits.timeoutMs, storeMs: limits.timeoutMs },

@@ -18,13 +18,14 @@ import { findMismatch } from '../../core/registry/mismatch.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import { queueMicrotask } from '../../runtime/system/timers.ts'
 import { onEachCall } from '../calls/call-errors.ts'
-import type { HandleLevels } from '../calls/handle-levels.ts'
+import { hasLevel, OWN_QUORUMS } from '../calls/handle-levels.ts'
+import type { Levels } from '../../core/model/quorum/level.ts'
 import type { Misfit } from '../status/store-monitor.ts'
 
 interface Named {
   readonly name: string
   readonly named: NamedOptions
-  readonly levels?: Pick<HandleLevels, 'areSeparate'>
+  readonly levels?: Levels
 }
 
 export interface HeldHandlesHost<Request> {
@@ -88,7 +89,7 @@ export class HeldHandles<Request extends Named> {
     if (handles.has(asserted) || handles.size >= HANDLES_OF_NAME_MAX) return
     for (const other of handles.values())
       if (other.state === 'told' || other.state === 'refused') other.state = 'abandoned'
-    const mayMisfit = namesOptions || request.levels?.areSeparate === true
+    const mayMisfit = namesOptions || hasLevel(request.levels ?? OWN_QUORUMS)
     const state = mayMisfit && this.#host.coordinator.peers.local < 0 ? 'unchecked' : 'checked'
     const held: Held<Request> = {
       request,
@@ -219,7 +220,7 @@ export class HeldHandles<Request extends Named> {
     const definition = await this.#host.registered(request.name)
     const mismatch = this.#mismatchOf(held, definition)
     // A process without a replica judges the levels only of keyspaces that it has opened.
-    if (definition !== undefined && mismatch === undefined && request.levels?.areSeparate === true)
+    if (definition !== undefined && mismatch === undefined && hasLevel(request.levels ?? OWN_QUORUMS))
       await this.#host.open(request, definition)
     const claims =
       definition === undefined ||

@@ -20,7 +20,7 @@ import { majorityOf } from '../../core/model/quorum/quorum.ts'
 import type { Reachability } from '../../core/protocol/notice.ts'
 import type { Engine } from '../../runtime/engine.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
-import type { HandleLevels } from '../calls/handle-levels.ts'
+import { hasLevel, type HandleLevels } from '../calls/handle-levels.ts'
 import { fewCopies, memberWarnings } from './few-copies.ts'
 import type { GroupHealth, Health, KeyspaceHealth } from './health.ts'
 import { MarginGauge } from './margins.ts'
@@ -230,16 +230,15 @@ export class StoreMonitor {
     return [...misfits.map((misfit) => ({ code: 'keyspace-mismatch', ...misfit }) as const), ...unserved]
   }
 
-  /** A single level stops no start, since programs of 0.6.0 become ready without it. */
   #troubleOf(definition: KeyspaceDefinition, levels: HandleLevels, nowMs: number): HandleTrouble | undefined {
     const { name, mode, n } = definition
     const served = mode === 'ap' ? this.#margins.served(definition, levels, nowMs) : []
-    const stopsStart = levels.areSeparate && this.#handles.held.isStarting(name)
+    const stopsStart = this.#handles.held.isStarting(name)
     const misfit = (message: string): HandleTrouble => {
       this.#handles.warnOnce(name, `calls through a handle of this program are refused: ${message}`)
       return { code: 'keyspace-mismatch', message, stopsStart }
     }
-    if (mode === 'cp' && (!levels.areSeparate || areHonoured(levels))) return undefined
+    if (mode === 'cp' && areHonoured(levels)) return undefined
     if (served.length === 0)
       return misfit(
         `keyspace ${name}, with mode ${mode} and n ${n}, has no such levels as ${handleOptionsText(levels)}`,
@@ -355,10 +354,6 @@ export class StoreMonitor {
     const led = coordinator.seats.ledGroups(nowMs)
     return [...groups.values()].map((one) => ({ ...one, isLed: led.has(one.group) }))
   }
-}
-
-function hasLevel({ read, write }: Levels): boolean {
-  return (read ?? write) !== undefined
 }
 
 function countersOf({

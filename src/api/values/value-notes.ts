@@ -8,7 +8,7 @@
  */
 import type { Unpacker } from '../../runtime/codec/message-pack.ts'
 
-/** The type of a part, where it differs from its MessagePack type. */
+/** The type of a part, where it differs from its MessagePack type. Stored values can also have `b` on a string, which needs nothing. */
 export const NOTE = {
   /** A `Map`, written as a map. */
   map: 'm',
@@ -18,8 +18,6 @@ export const NOTE = {
   bare: 'n',
   /** A hole in an array, written as `undefined`. */
   hole: 'h',
-  /** A string that begins with a byte order mark, which some readers drop. */
-  mark: 'b',
   /** An error with a cause. */
   caused: 'c',
 } as const
@@ -68,7 +66,6 @@ class Restoring {
 
   part(read: unknown): unknown {
     const note = this.#notes.get(this.#next++)
-    if (typeof read === 'string') return note === NOTE.mark && !read.startsWith('\uFEFF') ? `\uFEFF${read}` : read
     if (Array.isArray(read))
       return note === NOTE.pairs ? this.#mapOfPairs(read as [unknown, unknown][]) : this.#items(read)
     if (read instanceof Map) return note === NOTE.map ? this.#map(read) : this.#fields(read, note === NOTE.bare)

@@ -5,7 +5,7 @@
  * MessagePack cannot express go into notes (value-notes.ts). Values are appended to a slab.
  */
 import { types } from 'node:util'
-import { isNativeAccelerationEnabled, type Packr } from 'msgpackr'
+import type { Packr } from 'msgpackr'
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { ofThisRealm } from './other-realm.ts'
@@ -30,10 +30,7 @@ const SLAB_BYTES = 8_192
 const MARGIN_BYTES = 16
 /** Below this length a string is written character by character, which is faster. */
 const SHORT = 40
-const MARK = 0xfe_ff
 const REPLACEMENT = Buffer.from('\uFFFD')
-/** Without its native addon, msgpackr drops a leading byte order mark from longer strings. */
-const LOSES_MARKS = !isNativeAccelerationEnabled
 
 export class ValueWriter {
   readonly #codec: Packr
@@ -109,7 +106,6 @@ export class ValueWriter {
     const { length } = text
     if (length < SHORT && this.#shortText(text)) return
     if (length > this.#bytesMax) throw new Refusal(this.#bytesMax)
-    if (losesMark(text)) this.#note(NOTE.mark)
     // Counting the bytes first takes longer than writing them, and untouched memory costs nothing.
     this.#makeRoomFor(3 * length + MARGIN_BYTES)
     const slab = this.#slab
@@ -129,7 +125,7 @@ export class ValueWriter {
     this.#at += bytes
   }
 
-  /** Writes a string of fewer than `SHORT` characters. Returns false if it has a surrogate or a byte order mark. */
+  /** Writes a string of fewer than `SHORT` characters. Returns false if it has a surrogate. */
   #shortText(text: string): boolean {
     const { length } = text
     if (this.#slab.length - this.#at < 3 * SHORT + MARGIN_BYTES) this.#makeRoomFor(3 * SHORT + MARGIN_BYTES)
@@ -142,7 +138,7 @@ export class ValueWriter {
       else if (code < 0x8_00) {
         slab[at++] = (code >> 6) | 0xc0
         slab[at++] = (code & 0x3f) | 0x80
-      } else if (code < 0xd8_00 || (code >= 0xe0_00 && code !== MARK)) {
+      } else if (code < 0xd8_00 || code >= 0xe0_00) {
         slab[at++] = (code >> 12) | 0xe0
         slab[at++] = ((code >> 6) & 0x3f) | 0x80
         slab[at++] = (code & 0x3f) | 0x80
@@ -273,7 +269,6 @@ export class ValueWriter {
     try {
       for (name of names) {
         if (name === '__proto__') this.#isNoted = true
-        else if (losesMark(name)) throw new Refusal('the name of a field, and begins with a byte order mark')
         this.#text(name)
         this.#part((value as Readonly<Record<string, unknown>>)[name], level + 1)
       }
@@ -368,9 +363,6 @@ export class ValueWriter {
     this.#listOf(items.length)
     for (const [i, item] of items.entries()) {
       try {
-        if (typeof item === 'string' && losesMark(item)) {
-          throw new Refusal('a text that begins with a byte order mark, in a Set: use an array')
-        }
         this.#part(item, level + 1)
       } catch (error) {
         throw under(items, i, error)
@@ -438,7 +430,6 @@ export class ValueWriter {
 
 /** Whether every reader can use the key as a property name. */
 function isPlainKey(key: unknown): boolean {
-  if (typeof key === 'string') return !losesMark(key)
   return key === null || (typeof key !== 'object' && typeof key !== 'function' && typeof key !== 'symbol')
 }
 
@@ -446,10 +437,6 @@ function isPlainKey(key: unknown): boolean {
 function headBytes(length: number): number {
   if (length < 0x1_00) return 2
   return length < 0x1_00_00 ? 3 : 5
-}
-
-function losesMark(text: string): boolean {
-  return LOSES_MARKS && text.charCodeAt(0) === MARK
 }
 
 function isWellFormed(text: string): boolean {

@@ -46,6 +46,8 @@ const TTL_OPTION: Option = {
   help: 'time until the value expires, or keep to keep its current expiry; no expiry by default',
 }
 
+const NOT_FOUND = { found: false, deleted: false, conflict: false, siblings: [] }
+
 export const MODE_OPTION: Option = { value: 'ap|cp', help: 'mode of a new keyspace, ap or cp; ap by default' }
 
 export const getCommand: Command = {
@@ -70,10 +72,17 @@ export const getCommand: Command = {
       const keyspace = await existing(client, name)
       if (keyspace.mode === 'cp') return getRegister(keyspace, input, output)
       const entry = await keyspace.get(key, { ...levelOf(input), ...boundOf(input) })
-      if (!entry.found) {
+      if (!entry.hasNewest) {
         const what = `key ${JSON.stringify(key)} in keyspace ${name}`
-        const why = entry.deleted ? 'was deleted' : 'was never written'
-        throw new Failed(`not found: ${what} ${why}. Write it with quorate set ${name} ${keyWord(key)} VALUE.`, entry)
+        const why = entry.deleted || entry.found ? 'was deleted' : 'was never written'
+        const hidden = entry.found ? ', and quorate inspect shows the concurrent write that lost' : ''
+        const data = entry.found
+          ? { ...NOT_FOUND, deleted: true, context: entry.context, receipt: entry.receipt }
+          : entry
+        throw new Failed(
+          `not found: ${what} ${why}${hidden}. Write it with quorate set ${name} ${keyWord(key)} VALUE.`,
+          data,
+        )
       }
       output.printValue(entry, entry.siblings.map((sibling) => valueText(sibling)).join('\n'))
       remarkOn(entry, { name, key }, output)
@@ -169,7 +178,7 @@ ${CLIENT_NOTES}`,
       if (typed !== undefined) return deleteTyped(typed, input, output)
       const keyspace = await existing(client, input.positional(0))
       if (keyspace.mode === 'cp') return deleteRegister(keyspace, input, output)
-      printPut(await keyspace.deleteCurrent(key, putOptions(input)), output)
+      printPut(await keyspace.delete(key, putOptions(input)), output)
     }),
 }
 
@@ -197,12 +206,11 @@ export const scanCommand: Command = {
   examples: ['quorate scan carts --prefix a --limit 10', 'quorate scan carts --json > carts.jsonl'],
   run: (input, output) =>
     withClient(input, async (client) => {
-      const range = rangeOf(input)
       const typed = await typedIn(client, input.positional(0))
       if (typed !== undefined) return scanTyped(typed, input, output)
       const keyspace = await existing(client, input.positional(0))
       if (keyspace.mode === 'cp') return scanRegisters(keyspace, input, output)
-      for await (const { key, entry } of keyspace.scan({ ...range, ...levelOf(input) })) {
+      for await (const { key, entry } of keyspace.scanAsMap({ ...rangeOf(input), ...levelOf(input) })) {
         printEntry(output, key, () => ({
           data: entry.toJSON(),
           text: entry.siblings.map((sibling) => valueText(sibling)).join('\t'),
@@ -216,7 +224,7 @@ export async function existing(client: Client, name: string): Promise<ApKeyspace
   const keyspace = await client.adopt(name)
   if (keyspace !== undefined) return keyspace
   const message = `not found: keyspace ${name} is not registered. The first quorate set ${name} KEY VALUE creates it.`
-  throw new Failed(message, { found: false, deleted: false, conflict: false, siblings: [] })
+  throw new Failed(message, NOT_FOUND)
 }
 
 /** The keyspace for a put: as registered, or a new one. */

@@ -26,7 +26,7 @@ export async function* outgoingOf(
     }
     return
   }
-  for await (const { key, entry } of resumed((after) => keyspace.scan({ ...options, after }))) {
+  for await (const { key, entry } of resumed((after) => keyspace.scanAsMap({ ...options, after }))) {
     yield { key, read: () => entry.rankedVersions }
   }
 }

@@ -106,8 +106,11 @@ export class ReadCopies {
     return this.#digests.some((digest, other) => this.#full & (1 << other) && digest === this.#digests[position])
   }
 
-  isMerged(digest: number): boolean {
-    return digest === this.#mergedDigest
+  /** Whether a copy has all that the merged record has. */
+  includesMerged({ digest, record }: Copy): boolean {
+    return (
+      digest === this.#mergedDigest || (record !== undefined && digestOf(mergeRecords(record, this.#merged)) === digest)
+    )
   }
 
   /** The replica at this position is now known to hold the merged record. */

@@ -2,6 +2,7 @@
 import { hasRole, presentIn, type ClusterLayout, type Member } from '../model/membership/layout.ts'
 import { countIn, isIn, type MemberSet } from '../model/membership/member-set.ts'
 import { publicName } from '../model/membership/places.ts'
+import { hasZones, lacksZone } from '../model/membership/zones.ts'
 
 export interface ReplicaView {
   readonly layout: ClusterLayout
@@ -86,6 +87,8 @@ export function whyNotReady(
   const isSpare = !target.includes(own.id) && target.length >= (fleet?.size ?? Infinity)
   if (isSpare) return layout.next === undefined ? undefined : 'other members are moving keys'
   if (now.holders.includes(index) || isOnTrial) return undefined
+  if (hasZones(layout) && lacksZone(layout, index) && !target.includes(own.id))
+    return 'the other members have zones, so it gets no keys without one. Set QUORATE_ZONE'
   return own.isUnfit === true && !target.includes(own.id)
     ? 'its disk was full, so it gets no keys for ten minutes. Give it more space, and restart it'
     : 'it is copying its share of the keys'

@@ -86,10 +86,11 @@ export class ReplicaRegisters {
 
   /**
    * Whether a full disk refuses the request. A round that only closes an open promise passes, since the register could not
-   * be read otherwise.
+   * be read otherwise. So does a read that repeats the accepted proposal, which stores nothing.
    */
   needsRoom(request: Prepare | Accept | Amend): boolean {
     const { promised, accepted, state } = this.#held(request.keyspace, request.key)
+    if (request.kind === 'accept' && isSameBallot(request.ballot, accepted)) return false
     if (isSameBallot(accepted, NO_BALLOT) || isSameBallot(accepted, promised)) return true
     return request.kind !== 'prepare' && request.state.revision > state.revision
   }

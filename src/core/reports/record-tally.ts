@@ -5,8 +5,10 @@ import { partitionOf, PARTITIONS, placementOf } from '../model/membership/placem
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
 import { versionsOf } from '../model/records/merge.ts'
+import { highestOf } from '../model/records/rank.ts'
+import { countedVersionsOf } from '../model/records/counted-versions.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
-import { diesAt } from '../model/records/tombstone.ts'
+import { diesAt, isGone } from '../model/records/tombstone.ts'
 import { TOP_KEYS, type KeyspaceSize, type LargeKey, type StoredSize } from '../protocol/report-message.ts'
 
 type Counts = { -readonly [Name in keyof KeyspaceSize]: KeyspaceSize[Name] }
@@ -37,7 +39,7 @@ export class RecordTally {
     const { name: keyspace, leader } = this.#definition
     for (const { key, record } of entries) {
       if (leader === true && isJournalKey(key)) continue
-      const hasValue = diesAt(record) > wallMs && (record.kind !== 'register' || record.state.value !== null)
+      const hasValue = isShown(record, this.#definition, wallMs)
       const bytes = utf8Length(key) + valueBytesOf(record)
       addTo(this.#stored, hasValue, bytes)
       if (this.#isHeld[partitionOf(key)] === true) addTo(this.#held, hasValue, bytes)
@@ -49,6 +51,14 @@ export class RecordTally {
     const at = this.large.findIndex(({ bytes }) => bytes < entry.bytes)
     this.large = this.large.toSpliced(at < 0 ? TOP_KEYS : at, 0, entry).slice(0, TOP_KEYS)
   }
+}
+
+/** Whether a map without `resolve` has the key. */
+function isShown(record: StoredRecord, { type }: KeyspaceDefinition, wallMs: number): boolean {
+  if (record.kind === 'register') return record.state.value !== null && diesAt(record) > wallMs
+  if (record.kind === 'lww' || type !== undefined) return diesAt(record) > wallMs
+  const newest = highestOf(countedVersionsOf(record))
+  return newest !== undefined && !isGone(newest, wallMs)
 }
 
 function addTo(counts: Counts, hasValue: boolean, bytes: number): void {

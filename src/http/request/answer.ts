@@ -95,7 +95,9 @@ export function errorAnswer(thrown: unknown, operation?: string): Answer {
     return jsonAnswer(500, { code: 'QUORATE_PROTOCOL', message, outcome: 'unknown', retry: 'no' })
   }
   const headers: Readonly<Record<string, string>> =
-    thrown.retry === 'safe' ? { 'retry-after': secondsUntilRetry(thrown) } : {}
+    thrown.retry === 'safe' || (operation !== undefined && thrown.retry === 'same-operation')
+      ? { 'retry-after': secondsUntilRetry(thrown) }
+      : {}
   const error = ofRetry(thrown, operation) as QuorateError
   try {
     return valueAnswer(STATUS[error.code], error, headers)

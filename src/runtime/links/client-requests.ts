@@ -37,13 +37,15 @@ export interface ClientRequestsConfig {
   readonly call: (call: Call) => void
 }
 
-/** The most concurrent calls for all of these clients. Beyond it, repairs are left to other readers. */
+/** The most concurrent calls for all of these clients, and the most that wait for their turn. */
 const CALLS_MAX = 256
+const WAITING_MAX = 16_384
 
 export class ClientRequests {
   readonly #config: ClientRequestsConfig
   readonly #keyspaces = new Map<KeyspaceDefinition, Keyspace>()
   #calls = 0
+  readonly #waiting = new Set<Call>()
 
   constructor(config: ClientRequestsConfig) {
     this.#config = config
@@ -152,13 +154,22 @@ export class ClientRequests {
   }
 
   #call(call: Call, done: (result: unknown) => void): void {
-    if (this.#calls >= CALLS_MAX) return done(new Error(`${CALLS_MAX} calls for clients are under way`))
-    this.#calls++
+    if (this.#waiting.size >= WAITING_MAX) return done(new Error(`${WAITING_MAX} calls for clients are waiting`))
     const ended = (result: unknown): void => {
       this.#calls--
       done(result)
+      this.#beginNext()
     }
-    this.#config.call({ ...call, tag: { done: ended } })
+    this.#waiting.add({ ...call, tag: { done: ended } })
+    this.#beginNext()
+  }
+
+  #beginNext(): void {
+    const [next] = this.#waiting
+    if (next === undefined || this.#calls >= CALLS_MAX) return
+    this.#waiting.delete(next)
+    this.#calls++
+    this.#config.call(next)
   }
 
   #keyspaceOf(definition: KeyspaceDefinition): Keyspace {

@@ -61,7 +61,11 @@ export const clearImmediate: typeof timers.clearImmediate = (immediate) => {
   if (immediate instanceof YieldedImmediate) immediate.isCleared = true
   else clearGenuine(immediate)
 }
-export const queueMicrotask: typeof globalThis.queueMicrotask = genuine(globalThis, 'queueMicrotask')
+export const queueMicrotask: typeof globalThis.queueMicrotask = genuine(
+  globalThis,
+  'queueMicrotask',
+  (task: () => void) => void Promise.resolve().then(task),
+)
 export const sleep: typeof promised.setTimeout = genuine(promised, 'setTimeout')
 export const nextTurn: typeof promised.setImmediate = genuine(promised, 'setImmediate', (value: unknown) =>
   promised.scheduler.yield().then(() => value),

@@ -86,7 +86,7 @@ test('the delete of commands and of /kv: needs only the write quorum', () =>
     await events.put('door', 'open')
     rack.crash('c')
     await sleep(3_000)
-    expect((await events.deleteCurrent('door', {})).receipt.strict).toBe(false)
+    expect((await events.delete('door', {})).receipt.strict).toBe(false)
     expect((await events.get('door', { level: 2 })).deleted).toBe(true)
   }))
 

@@ -143,8 +143,9 @@ describe('resolve', () => {
 
   test('a value beside a delete: is the value', async () => {
     const keyspace = freshKeyspace<string>(cluster().store, { resolve: () => 'resolved' })
+    const { context } = await keyspace.get('k')
     await keyspace.put('k', 'v')
-    await keyspace.delete('k')
+    await keyspace.delete('k', { context })
     expect(await keyspace.get('k')).toMatchObject({ value: 'v', conflict: false, found: true })
   })
 })

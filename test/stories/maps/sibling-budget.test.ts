@@ -14,13 +14,14 @@ describe('a key at its bound of siblings', () => {
     const keyspace = freshKeyspace<string>(cluster.store)
     const near = cluster.node('a').keyspace<string>(keyspace.name)
     const values = ['one', 'two', 'three']
+    const { context: ofNothing } = await keyspace.get('k')
     for (const value of values) await keyspace.put('k', value, { level: 'all' })
     const session = cluster.store.session()
     const other = await keyspace.put('other', 'v')
     const blind = [
       () => keyspace.put('k', 'blind'),
       () => near.put('k', 'blind'),
-      () => keyspace.delete('k'),
+      () => keyspace.delete('k', { context: ofNothing }),
       () => keyspace.put('k', 'blind', { level: 'one' }),
       () => keyspace.with(session).put('k', 'blind'),
     ]

@@ -14,6 +14,16 @@ export function zonesOfHolders({ now, members }: Pick<ClusterLayout, 'now' | 'me
   return now.holders.map((holder) => members[holder]?.zone ?? '')
 }
 
+/** Whether zones count, which takes one for every holder. "No zone" is not a further zone. */
+export function hasZones(layout: ClusterLayout): boolean {
+  return !zonesOfHolders(layout).includes('')
+}
+
+/** Whether the member has never named a zone. */
+export function lacksZone({ members }: ClusterLayout, index: number): boolean {
+  return members[index]?.zone === '' && members[index].wantedZone === undefined
+}
+
 /** The members with the zones that they have in these roles. */
 export function withZonesOf(
   roles: Roles,
@@ -34,9 +44,8 @@ export function withZonesOf(
 export function inZone(zone: string, index: number, layout: ClusterLayout): Member {
   const before = layout.members[index] as Member
   const { wantedZone, ...member } = before
-  // Only the members of a fleet use zones while some have none.
   const isAlone = layout.next === undefined && String(layout.now.holders) === String(index)
-  const isFree = layout.fleet !== undefined && (!hasRole(layout, index) || isAlone)
+  const isFree = layout.fleet !== undefined && ((!hasRole(layout, index) && hasZones(layout)) || isAlone)
   if (zone === '' || zone === before.zone) return wantedZone === undefined ? before : member
   if (isFree) return { ...member, zone }
   return zone === wantedZone ? before : { ...member, wantedZone: zone }
@@ -46,8 +55,7 @@ export function inZone(zone: string, index: number, layout: ClusterLayout): Memb
  * The holders without a zone for which the others wait. The first one to get a zone would otherwise get a copy of every key.
  */
 export function awaitedForZones(layout: ClusterLayout): readonly number[] {
-  if (zonesOfHolders(layout).some((zone) => zone !== '')) return []
-  return layout.now.holders.filter((holder) => layout.members[holder]?.wantedZone === undefined)
+  return layout.now.holders.filter((holder) => lacksZone(layout, holder))
 }
 
 /** The zones that the next move can give the holders; `undefined` if there are none. */

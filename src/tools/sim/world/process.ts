@@ -131,6 +131,9 @@ export class Process {
   readonly #membership: Membership
   /** By host: the list of replacements that it sent last. */
   readonly #sentReplacements: (readonly ProcessReplacement[])[] = []
+  /** The own wall clock at the last input, and those that the members have last told. */
+  #wallMs: number | undefined
+  readonly #clocks: (number | undefined)[] = []
   /** Only with the breakage `reaps-by-timer`. */
   #timer: TimerCollector | undefined
 
@@ -166,6 +169,7 @@ export class Process {
       usable: (replica: number, nowMs: number) => peers.usable(replica, nowMs),
       linkTo: (replica: number) => peers.linkTo(replica),
       breaksOf: (replica: number) => peers.breaksOf(replica),
+      clockOf: (replica: number) => this.#clocks[replica],
       asOf: (replica: number, sinceMs: number, nowMs: number) => peers.asOf(replica, sinceMs, nowMs),
       // Some replicas keep no log of changes, so their differences are found through the hash trees.
       keepsChanges: index % 3 !== 0,
@@ -236,6 +240,7 @@ export class Process {
       this.#send({ kind: 'declined', id: 0 }, parcel.from)
       return
     }
+    if (peer >= 0) this.#clocks[peer] = parcel.wallMs
     // Answers return over the link on which this run of the process asked.
     if (parcel.to.boot >= 0) {
       const replica = breakage === 'duplicate-counts' ? brokenSource(parcel, members) : peer
@@ -392,6 +397,7 @@ export class Process {
 
   /** Delivers local messages between the state machines until none is left. */
   settle(now: Now): void {
+    this.#wallMs = now.wallMs
     this.#forge(now)
     for (let message = this.#local.shift(); message !== undefined; message = this.#local.shift()) {
       this.#dispatch(message, this.#config.index, now)
@@ -498,7 +504,7 @@ export class Process {
   #send(message: SingleMessage, to: Letter['to']): void {
     const { network, breakage } = this.#config
     const known = breakage === 'succession-untold' ? [] : this.#replacements.all
-    network.send({ message, from: this.endpoint, to, known, layout: this.#membership.layout })
+    network.send({ message, from: this.endpoint, to, known, layout: this.#membership.layout, wallMs: this.#wallMs })
   }
 
   /** Whether a read proposes again what it has found. */

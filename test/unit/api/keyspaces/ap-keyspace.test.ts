@@ -134,10 +134,11 @@ describe('contexts', () => {
     const { store } = cluster()
     const keyspace = freshKeyspace<string>(store)
     const session = store.session()
+    const { context } = await keyspace.get('k')
     await keyspace.put('k', 'by client')
     await cluster().node('b').keyspace<string>(keyspace.name).put('k', 'by b')
     await keyspace.with(session).put('k', 'in session')
-    await cluster().node('c').keyspace<string>(keyspace.name).delete('k')
+    await cluster().node('c').keyspace<string>(keyspace.name).delete('k', { context })
     const entry = await keyspace.get('k', { level: 'all' })
     const authors = new Map(entry.versions.map(({ value, coordinator, session: id }) => [value, [coordinator, id]]))
     expect(authors).toEqual(

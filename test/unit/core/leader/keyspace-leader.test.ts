@@ -64,6 +64,7 @@ class Bench {
       seat: { proposer: 1, candidate: { leads: () => true, generation: 1 } } as unknown as Seat,
       valueBytesMax: options.valueBytesMax,
       local: 0,
+      clockOffsets: { expiredUpToMs: ({ wallMs }) => wallMs },
       run: (proposal) => this.#turn(proposal, (turn) => proposal.begin(turn)),
       drop: () => {},
       resign: () => void this.resignations++,

@@ -15,13 +15,13 @@ test.for([
   [-600_000, 'b is 10 minutes behind'],
   [3 * 86_400_000, 'b is 3 days ahead'],
 ] as const)('a clock that is %i ms ahead: the warning says %s', ([aheadMs, text]) => {
-  const offsets = new ClockOffsets()
+  const offsets = new ClockOffsets(() => true)
   expect([hear(offsets, aheadMs), hear(offsets, aheadMs)]).toEqual([text !== undefined, false])
   expect(offsets.warning(['a', 'b'])).toEqual(text && expect.stringContaining(text))
 })
 
 test('a reading that took half a minute: neither causes a warning nor ends one', () => {
-  const offsets = new ClockOffsets()
+  const offsets = new ClockOffsets(() => true)
   expect(hear(offsets, 0, 30_000)).toBe(false)
   hear(offsets, 10_000)
   hear(offsets, 10_000, 30_000)

@@ -80,6 +80,7 @@ export class Cluster {
       antiEntropy: {
         random: new Random(index + 1),
         usable: (peer) => !this.away.has(peer),
+        clockOf: (peer) => (this.away.has(peer) ? undefined : this.now(peer).wallMs),
         asOf: (peer) => this.hosts[peer]?.replica.messageAge.clockAt(this.now(peer)) ?? 0,
       },
     }
