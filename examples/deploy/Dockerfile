@@ -11,4 +11,5 @@ COPY --from=package /tmp/quorate-*.tgz ./
 RUN npm install --omit=dev ./quorate-*.tgz && install -d -o 1000 -g 1000 /data
 USER 1000:1000
 VOLUME /data
+ENV QUORATE_DATA=/data
 ENTRYPOINT ["node_modules/.bin/quorate", "serve"]

@@ -1,12 +1,14 @@
 /** `openNode` and `connect`: with the ids and addresses of the replicas, or with discovery. */
 import { checkObject } from '../core/base/shape.ts'
 import { emitWarning } from '../runtime/system/log-output.ts'
-import { checkLogger, log } from '../runtime/telemetry/log.ts'
+import { log } from '../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from './discovery/connect.ts'
-import { usesDiscovery, type FleetOptions } from './discovery/fleet-options.ts'
+import { planOf, usesDiscovery, type FleetOptions } from './discovery/fleet-options.ts'
 import { joinCluster } from './discovery/fleet-process.ts'
 import { connect as connectTo, type Client, type ClientOptions } from './node/client.ts'
-import type { NodeOptions } from './node/node-options.ts'
+import { inDefaultFolder } from './node/default-folder.ts'
+import { isOnLoopback } from './discovery/loopback.ts'
+import { checkNode, type NodeOptions } from './node/node-options.ts'
 import { Node } from './node/node.ts'
 import { openNamed } from './node/open-node.ts'
 import { opening } from './node/opening.ts'
@@ -15,6 +17,8 @@ import { opening } from './node/opening.ts'
  * Starts a node in this process: a replica that stores data, and a coordinator that runs your calls. The function opens the
  * storage, listens for connections, and connects to the other replicas (`peers`). It does not wait for a peer that is
  * unreachable. If a peer does not respond, the function waits for two heartbeats, or for 2 seconds if that is shorter.
+ *
+ * Without `dataDir`, a replica whose addresses are all on loopback keeps its data in memory, and any other in the folder `.quorate`.
  *
  * With `discover` in place of `id` and `peers`, the process finds the other processes and chooses its own id. The call then
  * resolves once the processes have agreed on the members of the cluster and a majority is reachable. A member that restarts with
@@ -31,15 +35,22 @@ import { opening } from './node/opening.ts'
 export function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
   return opening(options, (given) => {
     checkObject(given, 'the argument with the options of a node')
+    if (usesDiscovery(given)) planOf(given)
+    else checkNode(given)
+    if (given.dataDir === undefined && given.memory !== true && (given.memory === false || !isOnLoopback(given)))
+      return inDefaultFolder('id' in given ? given.id : undefined, (dataDir) => start({ ...given, dataDir }))
     warnOfUnused(given)
-    return usesDiscovery(given) ? joinCluster(given) : openNamed(given).then((host) => Node.over(host))
+    return start(given)
   })
+}
+
+function start(options: NodeOptions | FleetOptions): Promise<Node> {
+  return usesDiscovery(options) ? joinCluster(options) : openNamed(options).then((host) => Node.over(host))
 }
 
 function warnOfUnused({ cacheBytesMax, dataDir, logger }: NodeOptions | FleetOptions): void {
   if (cacheBytesMax === undefined || dataDir !== undefined) return
   const warning = 'cacheBytesMax is not used: without a dataDir, all data is in memory'
-  checkLogger(logger)
   if (logger === undefined) emitWarning(warning, 'QuorateWarning')
   else log(logger, 'warn', `quorate: ${warning}`)
 }

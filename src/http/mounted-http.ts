@@ -11,7 +11,7 @@ import type { Store } from '../api/node/store.ts'
 import { checkShared, PATH } from '../runtime/transport/address.ts'
 import { claimRequests } from '../runtime/transport/shared-server.ts'
 import { HttpRequests } from './http-requests.ts'
-import { SECRET_LENGTH_MIN } from '../runtime/access/short-secret.ts'
+import { SECRET_LENGTH_MIN } from '../runtime/transport/key-id.ts'
 import { inBackground } from '../runtime/async-context.ts'
 
 export interface MountOptions {

@@ -19,6 +19,7 @@ import {
 } from '../../runtime/transport/address.ts'
 import { checkAdvertised } from '../../runtime/transport/advertised.ts'
 import { checkCertificates, type Certificates } from '../../runtime/transport/certificates.ts'
+import { checkSecret } from '../../runtime/transport/limits.ts'
 import type { TransportLimits } from '../../runtime/transport/transport.ts'
 import type { Peer } from './first-layout.ts'
 import type { FormerReplica } from '../../core/offers/earlier-data.ts'
@@ -79,10 +80,12 @@ export interface NodeOptions extends CoreOptions {
    */
   readonly joins?: boolean | undefined
   /**
-   * The directory in which the replica stores its data. Data in memory is lost when the process ends. `.quorate` for `open()`,
-   * and memory for `openNode` by default.
+   * The directory in which the replica stores its data. `.quorate`, or `.quorate/ID` with an `id`, by default. With `openNode`, a
+   * replica whose addresses are all on loopback keeps its data in memory by default.
    */
   readonly dataDir?: string | undefined
+  /** Whether the replica keeps its data only in memory, and so loses it when the process ends. Excludes `dataDir`. False by default. */
+  readonly memory?: boolean | undefined
   /**
    * The size of the cache for recently used records of `dataDir`, in bytes. It must be at least 1 MiB. Reading a record that is
    * not in the cache blocks the process until the disk answers. Without a data directory, the option has no effect. 24 MiB by
@@ -156,6 +159,7 @@ export const NODE_FIELDS: readonly string[] = [
   'join',
   'joins',
   'dataDir',
+  'memory',
   'cacheBytesMax',
   'zone',
   'secret',
@@ -197,12 +201,21 @@ export function checkNode(options: NodeOptions): void {
   if (options.peers !== undefined) checkAddresses(options.peers, 'peers')
   if (options.join !== undefined) checkJoin(options.join)
   if (options.clusterId !== undefined) checkClusterId(options.clusterId)
+  checkSecret(options.secret)
   checkDataDir(options.dataDir)
+  checkMemory(options)
   checkCacheBytes(options.cacheBytesMax)
   const { onFatal } = options
   if (onFatal !== undefined && typeof onFatal !== 'function') {
     throw invalid(`onFatal is ${shown(onFatal)}: give a function`)
   }
+}
+
+export function checkMemory({ memory, dataDir }: Pick<NodeOptions, 'memory' | 'dataDir'>): void {
+  if (memory !== undefined && typeof memory !== 'boolean')
+    throw invalid(`memory is ${shown(memory)}: use true or false`)
+  if (memory === true && dataDir !== undefined)
+    throw invalid('memory (QUORATE_MEMORY) takes no dataDir (QUORATE_DATA): leave one of them out')
 }
 
 /** A smaller cache would start a checkpoint after every few writes. */

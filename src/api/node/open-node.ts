@@ -8,7 +8,6 @@ import { ProcessReplacements, readReplacements } from '../../core/model/membersh
 import { resolveCore, type ResolvedCore } from '../../core/model/options/options.ts'
 import { GROWTH_MS, hasChanged, ownCluster, type ReportedLayout } from '../../core/reconfiguration/entry.ts'
 import { ClientTable } from '../../runtime/access/client-table.ts'
-import { warnOfShortSecret } from '../../runtime/access/short-secret.ts'
 import { askForLayout, askMembers, rejectionOf, type LayoutQueryPlan } from '../../runtime/membership/layout-query.ts'
 import { FIRST_START_BEATS } from '../../runtime/membership/removed-founders.ts'
 import { replacementsFor } from '../../runtime/membership/take-over.ts'
@@ -197,9 +196,7 @@ export async function attachReplica(
 }
 
 function clientsOf({ clients, secret }: NodeOptions): ClientTable | undefined {
-  const table = clients === undefined ? undefined : new ClientTable(clients, secret)
-  warnOfShortSecret(secret)
-  return table
+  return clients === undefined ? undefined : new ClientTable(clients, secret)
 }
 
 interface IdentityParts {

@@ -2,17 +2,12 @@
  * One data folder for any number of processes on a machine, such as the workers of node:cluster.
  *
  * The process that holds the folder's lock runs its replica. The others are its clients, and one of them takes over when the lock
- * is released.
+ * is released. A lone store that has been given no secret uses the one in its folder.
  */
-import { constants, existsSync } from 'node:fs'
-import { access, readdir, readFile, stat, writeFile } from 'node:fs/promises'
-import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { QuorateError } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import { fromHere } from '../../runtime/mesh.ts'
 import { lockDirectory, type DirectoryLock } from '../../runtime/storage/disk/directory-lock.ts'
-import { unusable } from '../../runtime/storage/disk/level-directory.ts'
-import { makeDirectory } from '../../runtime/system/make-directory.ts'
-import { replaceFile } from '../../runtime/system/replace-file.ts'
 import { log } from '../../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from '../discovery/connect.ts'
 import { JOIN_MS, type FleetOptions } from '../discovery/fleet-options.ts'
@@ -22,8 +17,9 @@ import type { Client } from '../node/client.ts'
 import { pickCore } from '../node/node-options.ts'
 import type { Node } from '../node/node.ts'
 import type { NodeHost } from '../node/node-host.ts'
+import { prepareFolder } from '../node/default-folder.ts'
+import { drawSecret, readAddress, readSecret, writeAddress } from './folder-access.ts'
 import { withoutUndefined } from './replica-settings.ts'
-import path from 'node:path'
 import { performance, sleep } from '../../runtime/system/timers.ts'
 
 export interface FolderOptions extends Partial<FleetOptions> {
@@ -31,46 +27,9 @@ export interface FolderOptions extends Partial<FleetOptions> {
   readonly onFatal: (error: QuorateError) => void
 }
 
-/** The content of `address.json`, which the process with the replica writes for the others. */
-interface Address {
-  readonly url: string
-  readonly cluster?: string
-  readonly size?: number
-}
-
 /** The interval at which the other processes try the lock. */
 const POLL_MS = 100
 const WARN_MS = 2_000
-
-/** Creates the folder, with a `.gitignore`. Throws `QUORATE_STORAGE`. */
-export async function prepareFolder(folder: string): Promise<void> {
-  try {
-    const isNew = await stat(folder).then(
-      () => false,
-      () => true,
-    )
-    await makeDirectory(folder)
-    await access(folder, constants.R_OK | constants.W_OK | constants.X_OK)
-    if (isNew) await writeFile(path.join(folder, '.gitignore'), '*\n')
-  } catch (error) {
-    throw new QuorateError('QUORATE_STORAGE', unusable(folder, error), { cause: error })
-  }
-}
-
-/**
- * A folder has either the data of a store without an id, or a subfolder for each id. Throws if it is of the other kind, since it
- * would seem empty.
- */
-export async function checkFolder(folder: string, id: string | undefined): Promise<void> {
-  const names = await readdir(folder).catch((): string[] => [])
-  const isNameless = names.includes('place.json')
-  const named = isNameless
-    ? []
-    : names.filter((name) => !name.startsWith('replica') && existsSync(path.join(folder, name, 'CURRENT')))
-  if (id === undefined ? named.length === 0 : !isNameless) return
-  const has = id === undefined ? `replica ${named.join(', ')}: give that id` : 'a store without an id: leave the id out'
-  throw invalid(`${folder} has the data of ${has}, or name another folder with QUORATE_DATA`)
-}
 
 /** `handOver` says how the replica closes. */
 export async function openFolder(options: FolderOptions, handOver: NodeHost['handOver']): Promise<Node | Client> {
@@ -81,9 +40,12 @@ export async function openFolder(options: FolderOptions, handOver: NodeHost['han
     if (signal?.aborted === true)
       throw new QuorateError('QUORATE_ABORTED', 'the signal was aborted before the store had opened')
     const lock = await lockDirectory(dataDir)
-    if (lock !== undefined) return host(options, lock, handOver)
-    const client = await follow(options)
-    if (!(client instanceof QuorateError)) return standBy(client, options, handOver)
+    if (lock !== undefined) return host(() => withSecret(options, drawSecret), lock, handOver)
+    const admitted = await withSecret(options, readSecret)
+    const client = await follow(admitted)
+    if (!(client instanceof QuorateError)) return standBy(client, admitted, handOver)
+    // The other process may have drawn the secret in the meantime.
+    if (admitted.secret !== (await withSecret(options, readSecret)).secret) continue
     if (performance.now() >= warnsAtMs) {
       warnsAtMs = Infinity
       log(options.logger, 'warn', `quorate: waiting for the process that has opened ${dataDir}: ${client.message}`)
@@ -94,11 +56,24 @@ export async function openFolder(options: FolderOptions, handOver: NodeHost['han
   }
 }
 
-async function host(options: FolderOptions, lock: DirectoryLock, handOver: NodeHost['handOver']): Promise<Node> {
+async function withSecret(
+  options: FolderOptions,
+  secretIn: (folder: string) => Promise<string | undefined>,
+): Promise<FolderOptions> {
+  if (options.discover !== undefined || options.secret !== undefined) return options
+  return { ...options, secret: await secretIn(options.dataDir) }
+}
+
+async function host(
+  optionsOf: () => FolderOptions | Promise<FolderOptions>,
+  lock: DirectoryLock,
+  handOver: NodeHost['handOver'],
+): Promise<Node> {
   let released: Promise<void> | undefined
   const release = (): Promise<void> => (released ??= lock.release())
   let node: Node | undefined
   try {
+    const options = await optionsOf()
     const { discover, cluster, size, dataDir } = options
     const store = discover === undefined ? await openAtLastPort(options) : await joinCluster({ ...options, discover })
     node = store
@@ -153,7 +128,7 @@ function standBy(store: Client, options: FolderOptions, handOver: NodeHost['hand
   const hosting = (async (): Promise<Node | undefined> => {
     while (await sleep(POLL_MS, true, { signal, ref: false }).catch(() => false)) {
       const lock = await lockDirectory(options.dataDir)
-      if (lock !== undefined) return host({ ...options, signal }, lock, handOver)
+      if (lock !== undefined) return host(() => ({ ...options, signal }), lock, handOver)
     }
     return undefined
   })().catch((error: unknown) => {
@@ -165,36 +140,4 @@ function standBy(store: Client, options: FolderOptions, handOver: NodeHost['hand
   store.closeHooks.onClosing.push(() => stop.abort())
   store.closeHooks.onClosed.push(async () => (await hosting)?.close())
   return store
-}
-
-function fileIn(folder: string): string {
-  return path.join(folder, 'address.json')
-}
-
-async function identityOf(folder: string): Promise<string> {
-  const { dev, ino } = await stat(folder, { bigint: true })
-  return `${dev}:${ino}`
-}
-
-/**
- * The file is only a hint, so an unreadable one is ignored. So is that in a copied folder, which points to the original's
- * replica.
- */
-async function readAddress(folder: string): Promise<Address | undefined> {
-  try {
-    const address = JSON.parse(await readFile(fileIn(folder), 'utf8')) as Address & { readonly folder: string }
-    return (address.url === '' || URL.canParse(address.url)) && address.folder === (await identityOf(folder))
-      ? address
-      : undefined
-  } catch {
-    return undefined
-  }
-}
-
-async function writeAddress(folder: string, address: Address): Promise<void> {
-  try {
-    await replaceFile(fileIn(folder), `${JSON.stringify({ ...address, folder: await identityOf(folder) })}\n`)
-  } catch (error) {
-    throw new QuorateError('QUORATE_STORAGE', unusable(folder, error), { cause: error })
-  }
 }

@@ -60,7 +60,7 @@ export class Settings {
     if (text === undefined || setting.value !== undefined) return text
     const isOn = SWITCH_WORDS.get(text.toLowerCase())
     if (isOn === undefined) throw new UsageError(`${variable} is ${JSON.stringify(text)}: use true or false.`)
-    return isOn || undefined
+    return isOn
   }
 
   /** The name that the user has used: the flag or the variable. */
@@ -77,11 +77,20 @@ export class Settings {
 
   has(name: string): boolean {
     const given = this.#values[name]
-    return given !== undefined && !(Array.isArray(given) && given.length === 0)
+    return given !== undefined && given !== false && !(Array.isArray(given) && given.length === 0)
   }
 
   flag(name: string): boolean {
     return this.#values[name] === true
+  }
+
+  /** A switch that `--no-NAME` or a false variable turns off. `undefined` if nothing sets it. */
+  switch(name: string): boolean | undefined {
+    const off = `no-${name}`
+    const isFlagged = (one: string): boolean => this.#flags[one] === true
+    if (isFlagged(name) !== isFlagged(off)) return isFlagged(name)
+    if (this.flag(name)) this.rejectConflicts(name, [off])
+    return this.flag(off) ? false : (this.#values[name] as boolean | undefined)
   }
 
   text(name: string): string | undefined {

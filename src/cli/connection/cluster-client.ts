@@ -4,7 +4,7 @@ import type { FleetClientOptions } from '../../api/discovery/connect.ts'
 import type { Client, ClientOptions } from '../../api/node/client.ts'
 import type { Peer } from '../../api/node/first-layout.ts'
 import { parseSeeds, type Seeds } from '../../api/service/address-words.ts'
-import { environment, secretIn, secretOf, listIn, variableIn } from '../../api/service/environment.ts'
+import { environment, secretOf, listIn, variableIn } from '../../api/service/environment.ts'
 import {
   CLUSTER_ID_SETTING,
   FIND_SETTINGS,
@@ -18,6 +18,7 @@ import { QuorateError } from '../../core/base/errors.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import type { Input, Option } from '../terminal/command.ts'
 import { UsageError } from '../terminal/failure.ts'
+import { httpCredentials } from './http-credentials.ts'
 import { until } from '../../runtime/system/until.ts'
 
 /** The default port of `quorate start`. */
@@ -42,13 +43,15 @@ export const LEVEL_OPTION: Option = {
 }
 
 export const CLIENT_NOTES = `Name any one member with --replica, or several with QUORATE_REPLICAS=ws://…,ws://…. Without either, the command uses
-QUORATE_DISCOVER, or else the cluster that quorate start runs on this machine. If the cluster has a secret, set
-QUORATE_SECRET to that secret, or to the client's own secret.`
+QUORATE_DISCOVER, or else the cluster that quorate start runs on this machine, or else the store that open() runs in this
+project. If the cluster has been given a secret, set QUORATE_SECRET to that secret, or to the client's own secret.`
 
 /** The cluster to connect to. */
 interface Target extends Seeds {
-  /** Set if `quorate start` has reported it. */
-  readonly clusterId?: string
+  /** Set if `quorate start` or the folder of a store has told it. */
+  readonly clusterId?: string | undefined
+  /** That in the folder of a lone store. */
+  readonly secret?: string | undefined
 }
 
 /** The replicas that were named, or those of the cluster that runs on this machine. */
@@ -59,9 +62,21 @@ async function targetOf(input: Input): Promise<Target> {
     return parseSeeds(named, '--replica')
   }
   const listed = listIn(environment(), 'QUORATE_REPLICAS')
-  if (listed.length === 0) return discover(portOf(input))
+  if (listed.length === 0) return input.has('port') ? discover(portOf(input)) : onThisMachine()
   if (input.has('port')) throw new UsageError('--port and QUORATE_REPLICAS each name a cluster: leave one of them out.')
   return parseSeeds(listed, 'QUORATE_REPLICAS')
+}
+
+/** The cluster of `quorate start` if it runs, and otherwise the store of the project. */
+async function onThisMachine(): Promise<Target> {
+  try {
+    return await discover(DEFAULT_PORT)
+  } catch (error) {
+    const { projectStore } = await import('./project-store.ts')
+    const store = (error as QuorateError).code === 'QUORATE_UNAVAILABLE' ? await projectStore() : undefined
+    if (store === undefined) throw error
+    return { replicas: {}, urls: [store.url], clusterId: store.cluster, secret: store.secret }
+  }
 }
 
 /** Whether the command uses discovery. Throws `UsageError` if one of `others` is given as well, since it would have no effect. */
@@ -92,7 +107,7 @@ export async function withClient<T>(input: Input, run: (client: Client) => Promi
   const target = discovery === undefined ? await targetOf(input) : undefined
   const clusterId =
     input.text('cluster-id') ?? target?.clusterId ?? (target && variableIn(environment(), 'QUORATE_CLUSTER_ID'))
-  const secret = secretOf(environment())
+  const secret = secretOf(environment()) ?? target?.secret
   const flags = Object.fromEntries(Object.keys(LINK_SETTINGS).map((name) => [name, input.text(name)]))
   const links = linkOptions(new Settings(LINK_SETTINGS, { flags, env: environment() }))
   const zone = input.text('zone') ?? variableIn(environment(), 'QUORATE_ZONE')
@@ -148,12 +163,15 @@ const STATUS_MS = 2_000
 /** Fetches `/status` from `quorate start`, or from whatever listens on this port. */
 export async function statusAt(port: number, advice: string): Promise<Readonly<Record<string, unknown>>> {
   const url = `http://127.0.0.1:${port}/status`
-  try {
-    const response = await fetch(url, { signal: AbortSignal.timeout(STATUS_MS) })
-    return ((await response.json()) ?? {}) as Readonly<Record<string, unknown>>
-  } catch {
+  const unanswered = (): never => {
     throw new QuorateError('QUORATE_UNAVAILABLE', `no cluster answers at ${url}. ${advice}`)
   }
+  const response = await fetch(url, { headers: httpCredentials(url), signal: AbortSignal.timeout(STATUS_MS) }).catch(
+    unanswered,
+  )
+  if (response.status === 401)
+    throw new QuorateError('QUORATE_UNAUTHORIZED', `the cluster at ${url} needs its secret: set QUORATE_SECRET to it`)
+  return ((await response.json().catch(unanswered)) ?? {}) as Readonly<Record<string, unknown>>
 }
 
 export function notStart(port: number, advice: string): QuorateError {
@@ -168,16 +186,3 @@ async function discover(port: number): Promise<Target> {
   if (typeof members !== 'object' || members === null) throw notStart(port, advice)
   return { replicas: members as Record<string, Peer>, urls: [], ...(typeof clusterId === 'string' && { clusterId }) }
 }
-
-/** The headers for the HTTP server of a node that has `clients` or `--http-auth`. */
-export function httpCredentials(otherwise?: string): Readonly<Record<string, string>> {
-  const sent = secretIn(environment(), 'QUORATE_HTTP_CLIENT') ?? otherwise
-  return sent === undefined ? {} : { authorization: `Bearer ${sent}` }
-}
-
-export function openHttpWarning(id: string): string {
-  return `anyone who reaches the HTTP server of ${id} can read, write and drop keyspaces: start it with --http-auth or --clients`
-}
-
-export const HTTP_CLIENT_NOTE = `With --http-auth at the replicas, set QUORATE_HTTP_CLIENT to the secret of the cluster.
-If the replicas have --clients, set QUORATE_HTTP_CLIENT to the NAME:SECRET of a client with the right`

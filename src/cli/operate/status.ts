@@ -1,19 +1,11 @@
 /** `quorate status`: the reachability and latency of the replicas, from this process. */
 import type { Client } from '../../api/node/client.ts'
-import { environment, secretIn } from '../../api/service/environment.ts'
 import { fewCopies, memberWarnings, lackingQuorums, RIVAL_WARNING } from '../../api/status/few-copies.ts'
 import { placementWarnings } from '../../api/status/placement-warnings.ts'
 import type { ReplicaStatus } from '../../api/status/store-monitor.ts'
 import { majorityOf } from '../../core/model/quorum/quorum.ts'
-import { secretWarning } from '../../runtime/access/short-secret.ts'
-import {
-  openHttpWarning,
-  CLIENT_NOTES,
-  CLIENT_OPTIONS,
-  MEASURE_MS,
-  measured,
-  withClient,
-} from '../connection/cluster-client.ts'
+import { CLIENT_NOTES, CLIENT_OPTIONS, MEASURE_MS, measured, withClient } from '../connection/cluster-client.ts'
+import { openHttpWarning } from '../connection/http-credentials.ts'
 import type { Command } from '../terminal/command.ts'
 import type { Output, Style } from '../terminal/output.ts'
 import { inEffect } from '../../core/model/membership/placement.ts'
@@ -135,10 +127,7 @@ function stallWarnings({ reports }: Client, states: States): readonly string[] {
 }
 
 function warningsOf(client: Client): readonly string[] {
-  const open = [...client.settingsOfReplicas].flatMap(([id, { isHttpOpen }]) =>
-    isHttpOpen ? [openHttpWarning(id)] : [],
-  )
-  return [...open, secretWarning(secretIn(environment(), 'QUORATE_SECRET')) ?? []].flat()
+  return [...client.settingsOfReplicas].flatMap(([id, { isHttpOpen }]) => (isHttpOpen ? [openHttpWarning(id)] : []))
 }
 
 function copiesWarnings(client: Client, keyspaces: readonly KeyspaceDefinition[]): readonly string[] {

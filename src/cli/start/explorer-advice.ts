@@ -5,6 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '../../api/node/client.ts'
 import type { Advice } from '../../core/advice/advice.ts'
+import { startCredentials } from '../connection/http-credentials.ts'
 
 export interface AdviceStage {
   readonly observer: Client
@@ -36,7 +37,11 @@ export async function adviceOnPlay({ observer, map, servers }: AdviceStage): Pro
 async function callSteadily(url: string, signal: AbortSignal): Promise<void> {
   for (let count = 0; !signal.aborted; count++) {
     const write = Math.random() < WRITE_SHARE && { method: 'PUT', body: String(count) }
-    const call = fetch(`${url}/advice-${Math.floor(KEYS * Math.random())}`, { ...write, signal })
+    const call = fetch(`${url}/advice-${Math.floor(KEYS * Math.random())}`, {
+      ...write,
+      signal,
+      headers: startCredentials(url),
+    })
     call.then((response) => response.arrayBuffer()).catch(() => {})
     await pause(2 * PAUSE_MS * Math.random())
   }

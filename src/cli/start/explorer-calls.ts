@@ -1,5 +1,6 @@
 /** Sends the same call to an AP and a CP keyspace, through the HTTP API of one replica. */
 import type { Level } from '../../core/model/quorum/level.ts'
+import { startCredentials } from '../connection/http-credentials.ts'
 
 export interface Question {
   /** `write` is blind; `replace` reads first and replaces what it saw; `merge` makes one value of all siblings. */
@@ -99,9 +100,13 @@ async function ask(
   { limitMs, value, headers = {} }: { limitMs: number; value?: string | undefined; headers?: Record<string, string> },
 ): Promise<SideAnswer> {
   const startedAtMs = performance.now()
-  const write = value === undefined ? {} : { method: 'PUT', body: JSON.stringify(value), headers }
+  const write = value === undefined ? {} : { method: 'PUT', body: JSON.stringify(value) }
   try {
-    const response = await fetch(url, { ...write, signal: AbortSignal.timeout(limitMs) })
+    const response = await fetch(url, {
+      ...write,
+      headers: { ...headers, ...startCredentials(url) },
+      signal: AbortSignal.timeout(limitMs),
+    })
     const answer = (await response.json()) as Readonly<Record<string, unknown>>
     const ms = performance.now() - startedAtMs
     // A missing key is a successful read.

@@ -23,6 +23,7 @@ import { QuorumStory, type Clients } from './quorum-story.ts'
 import type { ReplicaEvent } from './replica-process.ts'
 import type { Supervisor } from './supervisor.ts'
 import { PLAY_GROUP } from '../operate/supervision.ts'
+import { startCredentials } from '../connection/http-credentials.ts'
 
 /** The keyspaces and the group of the explorer. */
 export interface ExplorerNames {
@@ -81,7 +82,7 @@ export class Explorer implements Stage {
     this.#names = names
     this.#changes = changes
     this.#clients = clients
-    this.#sources = Object.entries(supervisor.status).map(([id, { http }]) => httpSource(id, http))
+    this.#sources = Object.entries(supervisor.status).map(([id, { http }]) => httpSource(id, http, startCredentials))
     this.#watch = new ClusterWatch({
       sources: this.#sources,
       more: (id, isSilent) => this.#more(id, isSilent),
@@ -169,7 +170,7 @@ export class Explorer implements Stage {
 
   /** Starts to show a replica that is being added. */
   joins(id: string, http: string): void {
-    if (!this.#sources.some((source) => source.id === id)) this.#sources.push(httpSource(id, http))
+    if (!this.#sources.some((source) => source.id === id)) this.#sources.push(httpSource(id, http, startCredentials))
     this.emit({ kind: 'adding', replica: id })
   }
 
@@ -315,7 +316,8 @@ export class Explorer implements Stage {
 /** `undefined` if there is no response. */
 async function copyAt(http: string, keyspace: string, key: string, signal: AbortSignal): Promise<Copy | undefined> {
   try {
-    const response = await fetch(`${http}/copy/${keyspace}/${encodeURIComponent(key)}`, { signal })
+    const url = `${http}/copy/${keyspace}/${encodeURIComponent(key)}`
+    const response = await fetch(url, { signal, headers: startCredentials(url) })
     return response.ok ? ((await response.json()) as Copy) : undefined
   } catch {
     return undefined

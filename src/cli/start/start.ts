@@ -2,7 +2,7 @@
  * `quorate start`: a cluster on this machine, a process for each replica, with data on disk, until Ctrl-C.
  */
 import { checkPorts, HOST, planCluster, PORT_MAX, REPLICAS_MAX, type ClusterPlan } from './cluster-plan.ts'
-import { CLUSTER_ID_SETTING } from '../../api/service/replica-settings.ts'
+import { CLUSTER_ID_SETTING, NO_HTTP_AUTH_SETTING } from '../../api/service/replica-settings.ts'
 import { DEFAULT_PORT } from '../connection/cluster-client.ts'
 import type { Command, Input } from '../terminal/command.ts'
 import { isInClone } from '../terminal/invocation.ts'
@@ -10,6 +10,7 @@ import type { Output } from '../terminal/output.ts'
 import type { ReplicaEvent, ReplicaProcessStatus } from './replica-process.ts'
 import { RunningCluster } from './running-cluster.ts'
 import { StopSignals } from '../terminal/stop-signals.ts'
+import { environment, secretIn } from '../../api/service/environment.ts'
 
 export const startCommand: Command = {
   name: 'start',
@@ -21,9 +22,11 @@ export const startCommand: Command = {
     port: { value: 'N', help: `port for HTTP; ${DEFAULT_PORT} by default. The replicas use the ports after it` },
     'cluster-id': CLUSTER_ID_SETTING,
     leader: { help: 'use a leader for the CP keyspace that the web page demonstrates' },
+    'no-http-auth': NO_HTTP_AUTH_SETTING,
   },
   notes: `Replica a listens on port + 1 for other replicas and clients and on port + 101 for HTTP, b on port + 2 and port + 102,
 and so on. A replica that exits is restarted. Ctrl-C stops all of them and keeps the data; a second Ctrl-C does not wait.
+With QUORATE_SECRET, the page asks for that secret as the password of any user.
 With --json every event is a line of JSON.`,
   examples: ['quorate start', 'quorate start --replicas 5 --data /tmp/five --port 7300'],
   outlivesReader: true,
@@ -40,7 +43,8 @@ async function start(input: Input, output: Output): Promise<void> {
   })
   await checkPorts(plan)
   let began = false
-  const cluster = new RunningCluster(plan, input.flag('leader'), (event) => {
+  const secret = input.flag('no-http-auth') ? undefined : secretIn(environment(), 'QUORATE_SECRET')
+  const cluster = new RunningCluster(plan, { isLed: input.flag('leader'), secret }, (event) => {
     if (output.json || began) printEvent(event, output, signals)
     else if (event.event === 'ready') output.progress(`replica ${event.replica} serves …`)
   })
@@ -48,7 +52,7 @@ async function start(input: Input, output: Output): Promise<void> {
   const begin = async (): Promise<void> => {
     await cluster.start()
     began = true
-    if (!signals.seen) printStarted(plan, cluster.processes, output)
+    if (!signals.seen) printStarted({ ...plan, isGuarded: secret !== undefined }, cluster.processes, output)
   }
   try {
     const starting = `starting ${plan.replicas.length} replicas …`
@@ -89,7 +93,7 @@ function printEvent(event: ReplicaEvent, output: Output, signals: StopSignals): 
 }
 
 function printStarted(
-  plan: ClusterPlan,
+  plan: ClusterPlan & { readonly isGuarded: boolean },
   processes: Readonly<Record<string, ReplicaProcessStatus>>,
   output: Output,
 ): void {
@@ -100,6 +104,7 @@ function printStarted(
   const key = `${http}/map/carts/alice`
   const quorate = isInClone() ? 'npm run -s quorate --' : 'npx quorate'
   const same = port === DEFAULT_PORT ? '' : ` --port ${port}`
+  const curl = plan.isGuarded ? 'curl -u ":$QUORATE_SECRET"' : 'curl'
   const text = `
 ${output.style('green', `${replicas.length} replicas run`)}, with their data in ${dataDir}
 
@@ -110,14 +115,14 @@ Its second story shows a stale read, and the quorum that repairs it.
 
 Or try, in another terminal:
 
-  curl -X PUT ${key} -d '["milk","tea"]'
-  curl ${key}
+  ${curl} -X PUT ${key} -d '["milk","tea"]'
+  ${curl} ${key}
   ${quorate} set carts alice '["jam"]'${same}
   ${quorate} get carts alice${same}
   ${quorate} inspect carts alice${same}
   ${quorate} status${same}
 
-curl ${http} lists more. Kill a process (kill -9 ${listed[0]?.pid}), and it is restarted.
+${curl} ${http} lists more. Kill a process (kill -9 ${listed[0]?.pid}), and it is restarted.
 Ctrl-C stops everything; the data stays.`
   output.print({ event: 'started', http, dataDir, replicas: listed, pid: process.pid }, text)
 }

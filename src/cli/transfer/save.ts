@@ -1,4 +1,5 @@
 /** Saves an export or backup atomically: the file replaces an older one only once it is complete and on disk. */
+import { randomBytes } from 'node:crypto'
 import { createWriteStream, type Stats } from 'node:fs'
 import { open, realpath, rm, stat } from 'node:fs/promises'
 import type { Readable, Writable } from 'node:stream'
@@ -9,7 +10,7 @@ import { renameFile } from '../../runtime/system/busy-files.ts'
 import { syncHandle } from '../../runtime/system/sync-folder.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
 
-/** Compresses it if the name ends with `.gz`. A symbolic link is followed; a pipe or device is written directly. */
+/** Compresses it if the name ends with `.gz`. A symbolic link is followed; a pipe or device is written directly. A new file is private. */
 export async function save(source: Readable, file: string): Promise<void> {
   const write = (target: Writable): Promise<void> =>
     /\.gz$/i.test(file) ? pipeline(source, createGzip(), target) : pipeline(source, target)
@@ -31,11 +32,9 @@ async function replace(
   before: Stats | undefined,
   write: (target: Writable) => Promise<void>,
 ): Promise<void> {
-  const part = `${file}.part`
+  const part = `${file}.${randomBytes(4).toString('hex')}.part`
   try {
-    // A leftover file may have another mode.
-    await rm(part, { force: true })
-    const handle = await open(part, 'wx', before === undefined ? 0o666 : 0o600)
+    const handle = await open(part, 'wx', 0o600)
     try {
       await write(createWriteStream(part, { flags: 'r+' }))
       if (before !== undefined) {

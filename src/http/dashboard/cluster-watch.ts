@@ -160,11 +160,16 @@ function aboutOf(notice: object): ClusterEvent['replica'] {
 }
 
 /** Fetches reports from the HTTP server of a replica. */
-export function httpSource(id: string, url: string, headers: Readonly<Record<string, string>> = {}): ReportSource {
+export function httpSource(
+  id: string,
+  url: string,
+  headersFor: (url: URL) => Readonly<Record<string, string>> = () => ({}),
+): ReportSource {
   return {
     id,
     report: async (signal) => {
-      const response = await fetch(new URL('/report', url), { signal, headers })
+      const report = new URL('/report', url)
+      const response = await fetch(report, { signal, headers: headersFor(report) })
       if (!response.ok) throw new Error(`${redactAddress(url)} responded with status ${response.status}`)
       return (await response.json()) as Report
     },

@@ -6,14 +6,17 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { QuorateError } from '../../core/base/errors.ts'
 import { jsonAnswer, type Answer } from './answer.ts'
+import { isToken, tokenFor } from './route-token.ts'
 import { allOf, type Secret } from '../../runtime/transport/key-id.ts'
 
-/** Compares hashes, since a constant-time comparison needs equal lengths. */
+/** Whether the request has the secret, or the token of its route. Compares hashes, since a constant-time comparison needs equal lengths. */
 export function knowsSecret(request: IncomingMessage, secret: Secret): boolean {
   const sent = sentIn(request)
   const isBearer = /^bearer /i.test(request.headers.authorization ?? '')
   const given = isBearer ? sent : /^[^:]*:([^]*)$/.exec(sent ?? '')?.[1]
-  return given !== undefined && allOf(secret).some((one) => timingSafeEqual(hashOf(given), hashOf(one)))
+  if (given === undefined) return false
+  const isGiven = (one: string): boolean => timingSafeEqual(hashOf(given), hashOf(one))
+  return allOf(secret).some((one) => isGiven(one) || (isToken(given) && isGiven(tokenFor(request.url ?? '/', one))))
 }
 
 /** The bearer token, or user and password with a colon between them. */

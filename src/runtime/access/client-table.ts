@@ -9,8 +9,7 @@ import { shown } from '../../core/base/shape.ts'
 import { checkId } from '../../core/model/membership/membership.ts'
 import { Rights } from '../../core/model/options/rights.ts'
 import { RIGHT_BYTES_MAX, RIGHTS_MAX } from '../codec/message-tables.ts'
-import { allOf, keyIdOf, type Secret } from '../transport/key-id.ts'
-import { SECRET_LENGTH_MIN } from './short-secret.ts'
+import { allOf, keyIdOf, SECRET_LENGTH_MIN, type Secret } from '../transport/key-id.ts'
 
 /** A client with a secret of its own. The same on every node. */
 export interface ClientAccess {

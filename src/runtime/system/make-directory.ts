@@ -1,5 +1,5 @@
 /**
- * Creates a directory and its missing parents, and flushes their names to disk.
+ * Creates a directory and its missing parents, which only their owner may enter, and flushes their names to disk.
  */
 import { mkdir, stat } from 'node:fs/promises'
 import { keepName } from './sync-name.ts'
@@ -19,7 +19,7 @@ export async function makeDirectory(directory: string): Promise<void> {
 
 async function makeOne(directory: string): Promise<void> {
   try {
-    await mkdir(directory)
+    await mkdir(directory, 0o700)
     await keepName(directory)
   } catch (error) {
     const isThere = (error as NodeJS.ErrnoException).code === 'EEXIST' && (await stat(directory)).isDirectory()

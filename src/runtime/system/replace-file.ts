@@ -1,4 +1,4 @@
-/** Writes a small file as a whole. */
+/** Writes a small file as a whole, which only its owner may read. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { renameFile } from './busy-files.ts'
 import { keepName } from './sync-name.ts'
@@ -9,7 +9,7 @@ import { keepName } from './sync-name.ts'
  */
 export async function replaceFile(file: string, text: string): Promise<void> {
   if ((await readFile(file, 'utf8').catch(() => undefined)) !== text) {
-    await writeFile(`${file}.new`, text, { flush: true })
+    await writeFile(`${file}.new`, text, { flush: true, mode: 0o600 })
     await renameFile({ from: `${file}.new`, to: file })
   }
   await keepName(file)

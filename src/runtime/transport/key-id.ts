@@ -3,12 +3,18 @@
  *
  * A listener that accepts several secrets uses it to find the right one. It proves nothing.
  */
-import { hkdfSync } from 'node:crypto'
+import { hkdfSync, randomBytes } from 'node:crypto'
 
 /** In a list the first secret is used and all are accepted, so a secret can be rotated one process at a time. */
 export type Secret = string | readonly string[]
 
 export const KEY_ID_BYTES = 8
+/** A shorter secret could be guessed from one recorded handshake. */
+export const SECRET_LENGTH_MIN = 16
+
+export function randomSecret(): string {
+  return randomBytes(24).toString('base64url')
+}
 
 /** In hexadecimal digits. */
 export function keyIdOf(secret: string): string {

@@ -10,6 +10,7 @@ import { checkFields } from '../../core/model/options/options.ts'
 import { addressProblem } from './address.ts'
 import { isIdentity } from './handshake-frame.ts'
 import type { DialOptions, ListenOptions, TransportLimits } from './transport.ts'
+import { SECRET_LENGTH_MIN } from './key-id.ts'
 
 const MIB = 2 ** 20
 const SECRETS_MAX = 4
@@ -70,17 +71,26 @@ function checkMember({ local, secret, encrypt }: DialOptions | ListenOptions): v
   }
 }
 
-/** The error never shows the secret. Untyped callers may pass bytes, or `null` for none. */
-function checkSecret(secret: unknown): void {
+/**
+ * The error never shows the secret. Untyped callers may pass bytes, or `null` for none. The further secrets of a list may be short, so
+ * that they can be rotated away.
+ */
+export function checkSecret(secret: unknown): void {
+  if (isMissing(secret)) return
   if (Array.isArray(secret)) {
     const isList =
       secret.length > 0 && secret.length <= SECRETS_MAX && secret.every((one) => typeof one === 'string' && one !== '')
-    if (isList) return
-    throw invalid(`\`secret\` is not a text, nor a list of 1 to ${SECRETS_MAX} texts that are not empty.`)
+    if (!isList) throw invalid(`\`secret\` is not a text, nor a list of 1 to ${SECRETS_MAX} texts that are not empty.`)
   }
-  if (secret === '') throw invalid('`secret` is empty. Set it to what all members share, or leave it out.')
-  const isText = typeof secret === 'string' || secret instanceof Uint8Array
-  if (!isText && !isMissing(secret)) throw invalid('`secret` is not a text: give the same one to all members.')
+  const first: unknown = Array.isArray(secret) ? secret[0] : secret
+  if (first === '') throw invalid('`secret` is empty. Set it to what all members share, or leave it out.')
+  if (typeof first !== 'string' && !(first instanceof Uint8Array))
+    throw invalid('`secret` is not a text: give the same one to all members.')
+  if (first.length >= SECRET_LENGTH_MIN) return
+  throw invalid(
+    `\`secret\` (QUORATE_SECRET) is short enough to be guessed: give at least ${SECRET_LENGTH_MIN} random characters. ` +
+      'While a cluster changes its secret, the short one can be the second of the list (QUORATE_OTHER_SECRET).',
+  )
 }
 
 /** Whether there is no secret. Untyped callers may pass `null`. */

@@ -23,7 +23,7 @@ import type * as Library from '../../../src/index.ts'
 import { until } from '../../support/patience.ts'
 import { compiledFile, sharedCli } from '../../support/built-cli.ts'
 import { freePorts } from '../../support/ports.ts'
-import { checkFolder } from '../../../src/api/service/folder.ts'
+import { checkFolder } from '../../../src/api/node/default-folder.ts'
 
 const secret = 'x'.repeat(24)
 const newFolder = (): string => mkdtempSync(path.join(tmpdir(), 'quorate-open-'))

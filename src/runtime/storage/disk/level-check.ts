@@ -11,9 +11,11 @@
  */
 import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { QuorateError } from '../../../core/base/errors.ts'
 import { Malformed } from '../../codec/bytes.ts'
 import { crc32c, unmask } from './crc32c.ts'
-import { fragmentsOf, readManifest } from './level-log.ts'
+import { fragmentsOf, readManifest, type LiveFiles } from './level-log.ts'
+import { endangeredIn, numbered } from './own-files.ts'
 import { VarintReader } from './varint.ts'
 
 /** LevelDB ignores other files with this ending, such as the `._000006.log` of macOS. */
@@ -24,12 +26,16 @@ const MAGIC = 0xdb4775248b80fb57n
 /** After each block of a table: how it is compressed, and its checksum. */
 const TRAILER_BYTES = 5
 
-/** Throws `Malformed`, naming the file, at the first corruption. Takes about two seconds per gigabyte. */
+/**
+ * Throws `Malformed`, naming the file, at the first corruption, and `QUORATE_STORAGE` for a user's file that LevelDB would delete. Takes
+ * about two seconds per gigabyte.
+ */
 export async function checkFiles(directory: string): Promise<void> {
   const current = (await readFile(join(directory, 'CURRENT'), 'latin1')).trim()
   if (!/^MANIFEST-\d+$/.test(current)) throw new Malformed('CURRENT names no manifest')
   const live = await checkFile(directory, current, readManifest)
   if (live === undefined) throw new Malformed(`${current} is missing`)
+  await checkForeign(directory, live)
   const logs = (await readdir(directory)).filter((name) => LOG_NAME.test(name))
   if (live.log > 0 && !logs.includes(`${numbered(live.log)}.log`)) {
     throw new Malformed(`${numbered(live.log)}.log is missing`)
@@ -42,6 +48,19 @@ export async function checkFiles(directory: string): Promise<void> {
   }
   const read = readerIntoOneBuffer()
   for (const table of live.tables) await checkFile(directory, `${numbered(table)}.ldb`, checkTable, read)
+}
+
+async function checkForeign(directory: string, { log, tables }: LiveFiles): Promise<void> {
+  const names = await endangeredIn(
+    directory,
+    [...tables].reduce((a, b) => Math.max(a, b), log),
+  )
+  if (names.length === 0) return
+  throw new QuorateError(
+    'QUORATE_STORAGE',
+    `The data directory ${directory} contains ${names.slice(0, 3).join(', ')}, which the replica has not made. Its database ` +
+      'would delete files with such names. Move them to another directory, and start again.',
+  )
 }
 
 type FileReader = (path: string) => Promise<Buffer>
@@ -63,10 +82,6 @@ function readerIntoOneBuffer(): FileReader {
       await file.close()
     }
   }
-}
-
-function numbered(file: number): string {
-  return String(file).padStart(6, '0')
 }
 
 /**

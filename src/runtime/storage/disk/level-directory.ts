@@ -9,7 +9,7 @@
  */
 import type { ClassicLevel } from 'classic-level'
 import { constants } from 'node:fs'
-import { access, readdir } from 'node:fs/promises'
+import { access, chmod, readdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { invalid, QuorateError } from '../../../core/base/errors.ts'
 import { invariant } from '../../../core/base/invariant.ts'
@@ -22,6 +22,7 @@ import type { CommitLogFile } from './commit-log-file.ts'
 import { recoverLogs } from './commit-log.ts'
 import { lockDirectory, type DirectoryLock } from './directory-lock.ts'
 import { checkFiles } from './level-check.ts'
+import { isOfTheSystem } from './own-files.ts'
 import { FORMAT, META_KEY, metaValue, openMeta, type Database, type Meta } from './level-format.ts'
 
 /** Without an owner, any replica's data is accepted for reading, and a directory without data is refused. */
@@ -31,17 +32,6 @@ export interface DirectoryOptions extends Partial<Owner> {
 
 /** The files that LevelDB leaves if it is stopped before it has created a database. */
 const BEFORE_FIRST_WRITE = /^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-000001|000001\.dbtmp)$/
-
-/**
- * What file systems, file managers and Git put into an empty directory. Any other file may be the user's, and a data directory is
- * moved and erased as a whole.
- */
-const OF_THE_SYSTEM = [
-  /^(lost\+found|\.snapshot|\.zfs|@eaDir|\.directory|\.Trash-\d+|\.nfs[\da-f]+)$/,
-  /^(\._.*|\.DS_Store|\.localized|\.fseventsd|\.Spotlight-V100|\.Trashes|\.TemporaryItems|\.metadata_never_index|Icon\r)$/,
-  /^(Thumbs\.db|desktop\.ini|System Volume Information|\$RECYCLE\.BIN)$/i,
-  /^\.(gitignore|gitkeep|keep)$/,
-]
 
 /** The size of each of LevelDB's two write buffers, and of a table in level 0. A start after a crash replays as much. */
 const WRITE_BUFFER_BYTES = 4 * 1024 * 1024
@@ -71,7 +61,7 @@ export interface OpenDirectory {
 /** Throws `QUORATE_INVALID_OPTION` for a value that names no directory, such as an empty environment variable. */
 export function checkDataDir(dataDir: unknown): void {
   if (dataDir === undefined || (typeof dataDir === 'string' && dataDir !== '')) return
-  throw invalid(`dataDir is ${shown(dataDir)}: give the path of a directory, or leave it out to keep data in memory`)
+  throw invalid(`dataDir is ${shown(dataDir)}: give the path of a directory, or leave it out`)
 }
 
 /** Opens the database and makes sure that it is this replica's, and that nothing else uses it. */
@@ -92,6 +82,7 @@ export async function openDirectory(options: DirectoryOptions): Promise<OpenDire
 async function openLocked(Level: typeof ClassicLevel, options: DirectoryOptions): Promise<Omit<OpenDirectory, 'lock'>> {
   const { directory } = options
   const fresh = await isFresh(directory)
+  if (fresh) await makePrivate(directory)
   const database = await open(Level, directory, { fresh })
   try {
     const meta = await identify(database, options)
@@ -142,7 +133,7 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
       `dataDir needs the native module of the package classic-level, which cannot be loaded (${reason}). ` +
         'If this program is a bundle, keep the package out of it (esbuild: --external:classic-level; Next.js: ' +
         "serverExternalPackages: ['quorate']; Vite: ssr.external) and install it " +
-        'beside the bundle. Without dataDir, data stays in memory.',
+        'beside the bundle. A replica with `memory` (--memory) needs no such module.',
       error,
     )
   }
@@ -187,9 +178,14 @@ export function unusable(directory: string, error: unknown): string {
   }
 }
 
+/** LevelDB makes its files readable for all. Only the owner can change a directory, and a volume may have another. */
+async function makePrivate(directory: string): Promise<void> {
+  await chmod(directory, 0o700).catch(() => {})
+}
+
 /** Whether nothing was ever stored here. Refuses a directory that is neither empty nor a complete database. */
 async function isFresh(directory: string): Promise<boolean> {
-  const names = (await readdir(directory)).filter((name) => !OF_THE_SYSTEM.some((pattern) => pattern.test(name)))
+  const names = (await readdir(directory)).filter((name) => !isOfTheSystem(name))
   if (names.every((name) => BEFORE_FIRST_WRITE.test(name))) return true
   if (!names.includes('CURRENT')) {
     const others = names.filter((name) => !BEFORE_FIRST_WRITE.test(name)).slice(0, 3)
@@ -224,7 +220,7 @@ async function open(
     await database.open()
     return database
   } catch (error) {
-    throw refuse(whyNotOpen(directory, error), error)
+    throw error instanceof QuorateError ? error : refuse(whyNotOpen(directory, error), error)
   }
 }
 

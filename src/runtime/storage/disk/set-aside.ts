@@ -1,9 +1,10 @@
 /** Moves a data directory out of the way without changing anything in it, finds such directories, and deletes them. */
 import { readdirSync } from 'node:fs'
-import { stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { removeFile, renameFile } from '../../system/busy-files.ts'
 import { lockOrRefuse, refuse } from './level-directory.ts'
+import { foreignIn } from './own-files.ts'
 
 const NAMES_MAX = 1_000
 
@@ -33,17 +34,28 @@ export function setAsideFrom(directory: string): readonly string[] {
   }
 }
 
-/** Deletes a directory. It is renamed first, so that a crash leaves nothing that looks like damaged data. */
+/**
+ * Deletes the data in a directory. It is renamed first, so that a crash leaves nothing that looks like damaged data. Files of the user
+ * stay, in `….other-files-1` and so on.
+ */
 export async function erase(directory: string): Promise<void> {
-  const doomed = `${resolve(directory).replace(/\.older-copy-\d+$/, '')}.older-copy-erased`
-  await removeFile(doomed)
+  const first = resolve(directory).replace(/\.older-copy-\d+$/, '')
+  const doomed = `${first}.older-copy-erased`
+  const clear = async (): Promise<void> => {
+    if (!(await isThere(doomed))) return
+    const foreign = await foreignIn(doomed)
+    if (foreign.length === 0) return removeFile(doomed)
+    for (const name of await readdir(doomed)) if (!foreign.includes(name)) await removeFile(join(doomed, name))
+    await renameAside(doomed, `${first}.other-files`)
+  }
+  await clear()
   if (await isThere(directory)) await renameFile({ from: directory, to: doomed })
-  await removeFile(doomed)
+  await clear()
 }
 
-async function renameAside(from: string): Promise<string> {
+async function renameAside(from: string, stem = `${from}.older-copy`): Promise<string> {
   for (let number = 1; number <= NAMES_MAX; number++) {
-    const to = `${from}.older-copy-${number}`
+    const to = `${stem}-${number}`
     if (await isThere(to)) continue
     try {
       await renameFile({ from, to })

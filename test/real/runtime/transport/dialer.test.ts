@@ -22,9 +22,27 @@ afterEach(closeAll)
 
 describe('refusals', () => {
   test.for<[string, Partial<ListenOptions>, Partial<DialOptions>, string, RegExp]>([
-    ['a wrong secret', { secret: 'deep' }, { secret: 'shallow' }, 'QUORATE_UNAUTHORIZED', /different secrets/],
-    ['no secret where one is asked for', { secret: 'deep' }, {}, 'QUORATE_UNAUTHORIZED', /other has none/],
-    ['a secret where the listener has none', {}, { secret: 'deep' }, 'QUORATE_UNAUTHORIZED', /other has none/],
+    [
+      'a wrong secret',
+      { secret: 'deep as the ocean floor' },
+      { secret: 'shallow as a puddle' },
+      'QUORATE_UNAUTHORIZED',
+      /different secrets/,
+    ],
+    [
+      'no secret where one is asked for',
+      { secret: 'deep as the ocean floor' },
+      {},
+      'QUORATE_UNAUTHORIZED',
+      /other has none/,
+    ],
+    [
+      'a secret where the listener has none',
+      {},
+      { secret: 'deep as the ocean floor' },
+      'QUORATE_UNAUTHORIZED',
+      /other has none/,
+    ],
     ['another cluster', {}, { local: identity('a', { clusterId: 'other' }) }, 'QUORATE_UNAUTHORIZED', /cluster/],
     ['another epoch', {}, { local: identity('a', { epoch: 8 }) }, 'QUORATE_UNAUTHORIZED', /lists of replicas/],
     ['an unexpected replica', {}, { remoteId: 'c' }, 'QUORATE_UNAUTHORIZED', /this address is "b"/],

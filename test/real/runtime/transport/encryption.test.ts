@@ -2,8 +2,7 @@
 import { once } from 'node:events'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { afterEach, describe, expect, test, vi } from 'vitest'
-import { warnOfShortSecret } from '../../../../src/runtime/access/short-secret.ts'
+import { afterEach, describe, expect, test } from 'vitest'
 import { encryptedConnection } from '../../../../src/runtime/transport/encryption.ts'
 import { matching } from '../../../unit/core/matching.ts'
 import { relayTo } from '../../../support/relay.ts'
@@ -123,19 +122,6 @@ test('a listener whose TLS has no pre-shared keys: refused, certificates are nam
   expect(refused.code).toBe('QUORATE_UNAUTHORIZED')
   expect(refused.message).toMatch(/its runtime has no TLS with pre-shared keys.*certificates \(`tls`\)/)
   expect(requests.filter((request) => !request.includes('tls-psk'))).toEqual([])
-})
-
-test('a secret that can be guessed: the process is warned, once', () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  const warnings = [secret, 'short', 'short'].map((given) => {
-    warnOfShortSecret(given)
-    return warn.mock.calls.length
-  })
-  expect([warnings, warn.mock.lastCall]).toEqual([
-    [0, 1, 1],
-    [matching('short enough to be guessed'), 'QuorateWarning'],
-  ])
-  warn.mockRestore()
 })
 
 test('somebody between who hides that the listener encrypts: there is no link, instead of a plain one', async () => {

@@ -48,7 +48,7 @@ async function remains(socket: Socket): Promise<string> {
 
 describe('strangers', () => {
   test('a replayed handshake: the overheard proof is refused', async () => {
-    const secret = 'deep'
+    const secret = 'deep as the ocean floor'
     const listener = await startListener({ secret })
     const { hello, proof } = await member(listener.subject, { local: identity('a'), secret })
     const ws = await stranger(listener.subject)
@@ -211,7 +211,7 @@ describe('address', () => {
   })
 
   test('an address of another machine: the error says so', async () => {
-    expect((await refusal({ host: '192.0.2.1', secret: 'deep' })).message).toMatch(/no such address/)
+    expect((await refusal({ host: '192.0.2.1', secret: 'deep as the ocean floor' })).message).toMatch(/no such address/)
   })
 
   test.for(['0.0.0.0', '::', '192.168.1.5', 'replica.example'])('%s without a secret: refused', async (host) => {
@@ -219,7 +219,7 @@ describe('address', () => {
   })
 
   test('0.0.0.0 with a secret: accepted, and the secret is asked for', async () => {
-    const { subject, watcher } = await startListener({ host: '0.0.0.0', secret: 'deep' })
+    const { subject, watcher } = await startListener({ host: '0.0.0.0', secret: 'deep as the ocean floor' })
     const dialer = startDialer(subject)
     expect(await dialer.watcher.next('refused')).toMatchObject({ code: 'QUORATE_UNAUTHORIZED' })
     expect(watcher.counts.up).toBe(0)
