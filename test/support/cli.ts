@@ -27,6 +27,8 @@ interface RunOptions {
   readonly program?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
   readonly uid?: number
+  /** The repository, if left out. */
+  readonly cwd?: string
   /** The text on its standard input. */
   readonly input?: string
 }
@@ -36,10 +38,13 @@ process.on('exit', () => {
   for (const child of alive) child.kill('SIGKILL')
 })
 
-function launch(args: readonly string[], { program = PUBLISHED, env = {}, uid, input }: RunOptions): ChildProcess {
+function launch(
+  args: readonly string[],
+  { program = PUBLISHED, env = {}, uid, input, cwd = ROOT }: RunOptions,
+): ChildProcess {
   const clean = { ...process.env, NO_COLOR: undefined, QUORATE_REPLICAS: undefined, QUORATE_SECRET: undefined }
   const child = spawn(process.execPath, [...program, ...args], {
-    cwd: ROOT,
+    cwd,
     env: { ...clean, ...env },
     stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     ...(uid !== undefined && { uid }),
@@ -78,7 +83,7 @@ export function quorateLines(count: number, args: readonly string[], options: Ru
 
 export type Event = Readonly<Record<string, unknown>>
 
-/** A running `quorate start --json`. */
+/** A running `quorate start --json`, or another command that prints events. */
 export class Started {
   readonly pid: number
   readonly ended: Promise<Run>
@@ -86,8 +91,11 @@ export class Started {
   readonly #events: Event[] = []
   readonly #waiting = new Set<() => void>()
 
-  constructor(args: readonly string[], options: RunOptions = {}) {
-    this.#child = launch(['start', '--json', ...args], options)
+  constructor(
+    args: readonly string[],
+    { command = 'start', ...options }: RunOptions & { readonly command?: string } = {},
+  ) {
+    this.#child = launch([command, '--json', ...args], options)
     this.pid = this.#child.pid ?? 0
     this.ended = endOf(this.#child)
     if (this.#child.stdout !== null) {

@@ -124,8 +124,39 @@ test('free space is counted in fragments, where a mount reports larger blocks', 
   expect((await printed(program)).stdout).toBe('4 2')
 })
 
-test('a folder inside the output of a build gets a warning', async () => {
-  const program = `const store = await open(); ${WRITE}`
-  const { stderr } = await printed(program, { before: 'mkdir -p .next/standalone; cd .next/standalone' })
+test('a program inside the output of a build keeps its data in the project, and is warned if it names a folder there', async () => {
+  const [cwd, before] = [newFolder(), 'mkdir -p .next/standalone; cd .next/standalone']
+  await printed(`const store = await open(); ${WRITE}`, { cwd, before })
+  expect([readdirSync(cwd), readdirSync(path.join(cwd, '.next/standalone'))]).toEqual([['.next', '.quorate'], []])
+  const { stderr } = await printed(`const store = await open({ dataDir: 'data' }); ${WRITE}`, { cwd, before })
   expect(stderr).toContain('the next build erases the data')
+})
+
+test.for([
+  [`openNode({ id: 'a', secret, listen: { host: '0.0.0.0' } })`, ['.quorate']],
+  [`openNode({ id: 'a', secret, memory: false })`, ['.quorate']],
+  [`openNode({ id: 'a', secret, listen: { host: '0.0.0.0' }, memory: true })`, []],
+  [`openNode({ id: 'a', secret })`, []],
+  [`open({ memory: true })`, []],
+] as const)('%s leaves the folders %j', async ([opening, folders]) => {
+  const cwd = newFolder()
+  await printed(`const secret = 'x'.repeat(16); const store = await ${opening}; ${WRITE}`, { cwd })
+  expect(readdirSync(cwd)).toEqual(folders)
+})
+
+test('a byte order mark at the start of a text comes back without the native decoder, as in a bundle', async () => {
+  const program = `const store = await open({ memory: true })
+    const text = '\\uFEFF' + 'long enough for TextDecoder '.repeat(9)
+    await store.map('m').set('k', { text })
+    console.log((await store.map('m').get('k')).text === text)
+    await store.close()`
+  const before = 'export MSGPACKR_NATIVE_ACCELERATION_DISABLED=true'
+  expect((await printed(program, { before })).stdout).toBe('true')
+})
+
+test('a read and a lock end if queueMicrotask was faked before the import, as by Jest', async () => {
+  const first = 'globalThis.queueMicrotask = Object.assign(() => {}, { clock: {} })'
+  const program = `const store = await open({ memory: true })
+    await store.withLock('report', () => store.map('m').get('k', { maxStaleMs: 1_000 })); ${WRITE}`
+  expect((await printed(program, { first })).stdout).toBe('done')
 })
