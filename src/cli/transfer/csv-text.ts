@@ -25,10 +25,8 @@ export class CsvText implements Form {
   }
 
   /** Of siblings it writes the one with the highest rank, as a map reads it. */
-  add(key: string, versions: readonly OutgoingVersion[]): string | undefined {
-    const newest = versions.at(-1)
-    if (newest === undefined || newest.deleted) return undefined
-    const { value, expiresAt } = newest
+  add(key: string, versions: readonly OutgoingVersion[]): string {
+    const { value, expiresAt } = versions.at(-1) as OutgoingVersion
     if (versions.length > 1 || expiresAt !== undefined || !isJson(value)) this.#simplified++
     if (this.#rows !== undefined) return this.#rows.row(key, value)
     this.#sample.push({ key, value })

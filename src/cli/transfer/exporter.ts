@@ -11,6 +11,8 @@ export class Exporter {
   readonly #form: Form
   readonly #step: (written: number) => void
   written = 0
+  /** Keys in which a delete outranks the values. A map does not have them, so they are left out. */
+  outranked = 0
   /** Entries whose values cannot be decoded. They do not stop the export. */
   unreadable: { readonly key: string; readonly count: number; readonly error: QuorateError } | undefined
 
@@ -25,9 +27,11 @@ export class Exporter {
     for await (const entry of this.#entries) {
       const versions = this.#read(entry)
       if (versions === undefined) continue
-      const text = this.#form.add(entry.key, versions)
-      if (text === undefined) continue
-      piece += text
+      if (versions.at(-1)?.deleted !== false) {
+        this.outranked++
+        continue
+      }
+      piece += this.#form.add(entry.key, versions)
       this.written++
       if (piece.length < PIECE_CHARS) continue
       this.#step(this.written)

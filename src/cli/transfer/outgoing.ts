@@ -26,7 +26,7 @@ export async function* outgoingOf(
     }
     return
   }
-  for await (const { key, entry } of resumed((after) => keyspace.scanAsMap({ ...options, after }))) {
+  for await (const { key, entry } of resumed((after) => keyspace.scan({ ...options, after }))) {
     yield { key, read: () => entry.rankedVersions }
   }
 }
@@ -71,8 +71,8 @@ async function pauseAfter(error: unknown, earlierFailures: number): Promise<void
 
 /** The format of an export. */
 export interface Form {
-  /** Text to write, which may belong to entries before this one. `undefined` if the entry is left out. */
-  readonly add: (key: string, versions: readonly OutgoingVersion[]) => string | undefined
+  /** Text to write, which may belong to entries before this one. The last of the versions is a value. */
+  readonly add: (key: string, versions: readonly OutgoingVersion[]) => string
   readonly end: () => string
   /** A note for the user about what the file omits. */
   readonly remark: string | undefined
