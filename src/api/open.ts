@@ -3,7 +3,7 @@ import { checkObject } from '../core/base/shape.ts'
 import { emitWarning } from '../runtime/system/log-output.ts'
 import { log } from '../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from './discovery/connect.ts'
-import { planOf, usesDiscovery, type FleetOptions } from './discovery/fleet-options.ts'
+import { planOf, usesDiscovery, type FleetOptions, type JoinPlan } from './discovery/fleet-options.ts'
 import { joinCluster } from './discovery/fleet-process.ts'
 import { connect as connectTo, type Client, type ClientOptions } from './node/client.ts'
 import { inDefaultFolder } from './node/default-folder.ts'
@@ -35,17 +35,21 @@ import { opening } from './node/opening.ts'
 export function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
   return opening(options, (given) => {
     checkObject(given, 'the argument with the options of a node')
-    if (usesDiscovery(given)) planOf(given)
-    else checkNode(given)
-    if (given.dataDir === undefined && given.memory !== true && (given.memory === false || !isOnLoopback(given)))
-      return inDefaultFolder('id' in given ? given.id : undefined, (dataDir) => start({ ...given, dataDir }))
-    warnOfUnused(given)
-    return start(given)
+    return startNode(given)
   })
 }
 
-function start(options: NodeOptions | FleetOptions): Promise<Node> {
-  return usesDiscovery(options) ? joinCluster(options) : openNamed(options).then((host) => Node.over(host))
+/** As `openNode`. `onWarning` is for a host without a logger. */
+export async function startNode(given: NodeOptions | FleetOptions, onWarning?: JoinPlan['onWarning']): Promise<Node> {
+  const start = (options: typeof given): Promise<Node> =>
+    usesDiscovery(options) ? joinCluster(options, onWarning) : openNamed(options).then((host) => Node.over(host))
+  // Invalid options leave no folder behind.
+  if (usesDiscovery(given)) planOf(given)
+  else checkNode(given)
+  if (given.dataDir === undefined && !(given.memory ?? isOnLoopback(given)))
+    return inDefaultFolder('id' in given ? given.id : undefined, (dataDir) => start({ ...given, dataDir }))
+  warnOfUnused(given)
+  return start(given)
 }
 
 function warnOfUnused({ cacheBytesMax, dataDir, logger }: NodeOptions | FleetOptions): void {

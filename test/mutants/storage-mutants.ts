@@ -374,8 +374,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'new-directory-unsynced',
     file: 'runtime/system/make-directory.ts',
-    before: 'await mkdir(directory)\n    await keepName(directory)',
-    after: 'await mkdir(directory)',
+    before: 'await mkdir(directory, 0o700)\n    await keepName(directory)',
+    after: 'await mkdir(directory, 0o700)',
     breaks: 'the name of a new data directory is flushed',
     tests: ['real/mocked/level-sync.test.ts'],
   },

@@ -27,7 +27,7 @@ syncBuiltinESMExports()
 const start = (id) => {
   const others = Object.entries(MACHINES).filter(([other]) => other !== id)
   const peers = Object.fromEntries(others.map(([other, host]) => [other, 'ws://' + host + ':7101']))
-  return openNode({ id, listen: { host: MACHINES[id], port: 7101 }, peers, secret })
+  return openNode({ id, listen: { host: MACHINES[id], port: 7101 }, peers, secret, memory: true })
 }
 const shares = async (writer, reader) => {
   await writer.map('carts').set('alice', ['milk'], { timeoutMs: 30_000 })
@@ -56,7 +56,7 @@ const app = express().get('/', (_, response) => response.send('shop'))`
 
 const discovering = (name: string, count: number): string => `
 names['${name}'] = Object.values(MACHINES)
-const others = Array.from({ length: ${count} }, () => openNode({ cluster: 'shop', discover: '${name}:7101', size: 3, secret }))`
+const others = Array.from({ length: ${count} }, () => openNode({ cluster: 'shop', discover: '${name}:7101', size: 3, secret, firstStart: 'always', memory: true }))`
 
 /** By page, in the order of its excerpts. */
 export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
@@ -85,7 +85,7 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
     {
       before: `
         names.shop = Object.values(MACHINES)
-        const [node] = await Promise.all(names.shop.map(() => openNode({ discover: 'shop:7101', size: 3, secret })))`,
+        const [node] = await Promise.all(names.shop.map(() => openNode({ discover: 'shop:7101', size: 3, secret, firstStart: 'always', memory: true })))`,
       after: `
         assert.equal(await node.map('flags').get('banner'), 'sale')
         assert.equal(node.members().length, 3)`,
@@ -118,7 +118,8 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
     {
       before: `${EXPRESS}
         names.shop = ['127.0.0.1']
-        process.env.QUORATE_DISCOVER = 'shop:8080'`,
+        process.env.QUORATE_DISCOVER = 'shop:8080'
+        process.env.QUORATE_FIRST_START = 'always'`,
       after: `
         await shares(store, await connect({ discover: 'shop:8080/quorate', secret }))
         assert.equal(await (await fetch('http://127.0.0.1:8080/')).text(), 'shop')`,
@@ -150,7 +151,8 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
     { before: `const [b] = await Promise.all(['b', 'c'].map(start))`, after: 'await shares(store, b)' },
     { before: `const [, , c] = await Promise.all(['a', 'b', 'c'].map(start))`, after: 'await shares(store, c)' },
     {
-      before: discovering('shop', 2),
+      before: `${discovering('shop', 2)}
+        process.env.QUORATE_FIRST_START = new Date().toISOString()`,
       after: `await shares(node, await connect({ cluster: 'shop', discover: 'shop:7101', secret }))`,
     },
   ],
@@ -192,7 +194,7 @@ export const SURROUNDINGS: Readonly<Record<string, readonly Surroundings[]>> = {
 /** Starts three pods with the given variables, and waits for what their readiness probes ask. */
 export function podsWith(variables: Readonly<Record<string, string>>): string {
   return `
-    Object.assign(process.env, ${JSON.stringify(variables)})
+    Object.assign(process.env, ${JSON.stringify(variables)}, { QUORATE_FIRST_START: new Date().toISOString() })
     names.quorate = Object.values(MACHINES)
     const pods = await Promise.all([0, 1, 2].map((pod) => open({ dataDir: 'pod-' + pod + process.env.QUORATE_DATA })))
     while (!pods.every((pod) => pod.health().ready)) await setTimeout(50)

@@ -8,6 +8,7 @@ import {
   DELETES,
   EVENTS,
   FLAWS,
+  HAMPERED_STARTS,
   isAmong,
   LOADS,
   ORDERLY,
@@ -58,7 +59,21 @@ export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
     style,
     seed,
     ...drawn,
+    setting: withSettingsOfStart(seed, drawn),
     steps: [...drawn.steps, ...setCallsOf(dice, drawn)].toSorted((a, b) => a.atMs - b.atMs),
+  }
+}
+
+/** Half of the runs on volumes are past the time of their first start. Half of those that can shrink to one pod have a minimum for that. */
+function withSettingsOfStart(seed: number, { setting, steps }: Omit<Overlapping, 'seed'>): Setting {
+  if (setting.storage !== 'volume' || setting.hasIds === true) return setting
+  const dice = new Dice(seed + 1)
+  const drops = steps.map((step) => (step.kind === 'absence' ? 1 : step.kind === 'scale' ? (step.drops ?? 0) : 0))
+  const mayBeAlone = drops.reduce((left, count) => left - count, setting.pods) < 2
+  return {
+    ...setting,
+    ...(dice.oneIn(2) && { isPastWindow: true }),
+    ...(mayBeAlone && dice.oneIn(2) && { minProcesses: 1 }),
   }
 }
 
@@ -158,7 +173,9 @@ function ofStarts(dice: Dice): Omit<Overlapping, 'seed'> {
   const { ageMs: _, hasShortGrace: __, hasClient: ___, bytesPerMs: ____, ...drawn } = recommendedOf(dice)
   const setting: Setting = {
     ...drawn,
-    ...(dice.oneIn(2) && { hasFirstStart: true }),
+    ...(dice.oneIn(2) && { isPastWindow: true }),
+    ...(!hasStrays &&
+      dice.oneIn(2) && { start: { kind: dice.pick(HAMPERED_STARTS), forMs: dice.one(20_000, 80_000, 130_000) } }),
     ...(hasStrays && { strays: drawn.size ?? dice.one(1, 3, 3, 4), ageMs: 310_000 }),
   }
   const [at, atMs] = [dice.below(setting.pods), 2_000]

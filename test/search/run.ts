@@ -7,6 +7,7 @@ import { idOf, SECRET, sharedOptionsOf, urlOf, zoneOf, type Pod } from './platfo
 import { askForAdvice, asksForAdvice } from './advice.ts'
 import { Calls } from './calls.ts'
 import { play, targetOf } from './events.ts'
+import { hamperStart } from './first-start.ts'
 import { textOf, type Finding, type Operation, type Tenure } from './history.ts'
 import { KeyLaw, strengthOf, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
@@ -67,10 +68,11 @@ export class Run {
     const { pods, plan, controller } = site
     if (plan.setting.strays !== undefined) await runEarlierFleet(site)
     const opening = plan.setting.opensEarly === true ? this.#openEarly() : undefined
+    await hamperStart(site)
     const hasStarted = await this.#until(() => controller.isDone, 120_000)
     clearInterval(opening)
     if (!hasStarted) return site.report({ kind: 'calm/start', what: 'the first pods do not become ready' })
-    if (plan.setting.hasFirstStart === true) pods.firstStart = '2001-01-31'
+    pods.isPastWindow = plan.setting.isPastWindow === true
     if (plan.setting.hasClient === true) await this.#connect()
     await sleep(plan.setting.ageMs ?? 1_000)
     pods.timeline.length = 0
@@ -186,6 +188,7 @@ export class Run {
     if (site.hasAmnesia && this.#isAtRest()) site.rests()
     this.calls.served.watch()
     this.#probes.tick(this.#callers)
+    for (const pod of this.#open) site.checkDisks(pod)
     for (const pod of this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)) {
       const node = pod.node as Node
       this.#checkVisible(pod, node)
@@ -365,13 +368,15 @@ export class Run {
 
   /** Whether each process that has stopped could hand its keys to another. A fleet of a fixed size has no smaller shape. */
   get #managesAlone(): boolean {
-    const { plan, disturbances, hasBlindCluster } = this.#site
+    const { plan, pods, controller, disturbances, hasBlindCluster } = this.#site
     const { hasIds, size } = plan.setting
     const isPinned =
       hasIds === true ||
       size !== undefined ||
       Object.values(plan.maps).some(({ write }) => String(write) in EXPRESSIONS)
-    return disturbances.length === 0 && !hasBlindCluster && !this.#wasDeserted && !isPinned
+    // A fleet that was scaled below its minimum does not go on with one disk (docs/operate/fleets.md).
+    const isTooSmall = pods.hasDefaultMinimum && controller.count < 2
+    return disturbances.length === 0 && !hasBlindCluster && !this.#wasDeserted && !isPinned && !isTooSmall
   }
 
   /** One of two replicas that has lost its disk votes for leaders only after `leaseMsMax`. Returns whether the operator has waited for that. */
@@ -482,7 +487,7 @@ export class Run {
     }
   }
 
-  /** The events that hide a cluster last for less than five minutes, so all pods end in the one that has the data. */
+  /** After the events that hide a cluster, all pods end in the one that has the data. */
   async #checkDataWins(): Promise<void> {
     const site = this.#site
     const { pods, plan } = site

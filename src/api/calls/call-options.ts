@@ -46,7 +46,7 @@ export interface PutOptions extends CallOptions {
   readonly write?: Level | undefined
   /**
    * The causal context of an earlier `get` or `put`. The write replaces the values that this context has seen. Without a context
-   * or a session, the write replaces nothing, and becomes a sibling of the existing values. With `lww` there are no siblings, and
+   * or a session, a put becomes a sibling of the existing values, and a delete reads the key first. With `lww` there are no siblings, and
    * the write with the highest timestamp wins.
    */
   readonly context?: string | undefined

@@ -5,6 +5,7 @@ import { initialLayout } from '../../core/fleet/slot-choice.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { Node } from '../node/node.ts'
 import { openNamed } from '../node/open-node.ts'
+import { checkLone } from './first-start.ts'
 import { planOf, type FleetOptions } from './fleet-options.ts'
 import { replicaDirectory, SlotFolder } from './slot-file.ts'
 
@@ -14,9 +15,7 @@ import { replicaDirectory, SlotFolder } from './slot-file.ts'
  */
 export async function openAlone(given: Partial<FleetOptions> & { readonly dataDir: string }): Promise<Node> {
   const { server: _server, path: _path, dataDir, ...rest } = given
-  const stray = rest.size === undefined ? rest.joinOnly === true && 'joinOnly' : 'size'
-  if (stray)
-    throw invalid(`${stray} needs \`discover\`, or QUORATE_DISCOVER: give the addresses of the other processes`)
+  checkLone(rest)
   const { node, policy, cluster } = planOf({ ...rest, discover: () => [] })
   const folder = new SlotFolder({ dataDir, cluster })
   const held = (await folder.resume()) ?? (await newSlotIn(folder))

@@ -62,7 +62,13 @@ export async function find(discover: Discover, seeker: LocalEndpoint): Promise<F
   const { path = '' } = seeker
   const withPath = (url: string): string =>
     path !== '' && new URL(url).pathname === '/' ? url.replace(/\/?$/, path) : url
-  return { ...found, urls: found.urls.slice(0, URLS_MAX).map(withPath), expected: found.expected.map(withPath) }
+  const [urls, expected] = [found.urls.slice(0, URLS_MAX).map(withPath), found.expected.map(withPath)]
+  const areHere = await Promise.all(urls.map(async (url) => !expected.includes(url) && isOwnHost(hostOf(url))))
+  return { ...found, urls, expected, here: urls.filter((_, at) => areHere[at]) }
+}
+
+async function isOwnHost(host: string): Promise<boolean> {
+  return onInterfaces([host]).length > 0 || (isLoopback(host) && canListenAt(host))
 }
 
 interface LocalEndpoint {
@@ -77,6 +83,8 @@ export interface FoundAddresses {
   readonly urls: readonly string[]
   /** Those that DNS gives for other machines. */
   readonly expected: readonly string[]
+  /** Those of this machine, where a refused connection is no firewall's. */
+  readonly here?: readonly string[]
   readonly problem?: string
 }
 

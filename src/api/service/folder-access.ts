@@ -14,7 +14,7 @@ export interface Address {
 }
 
 const ADDRESS = 'address.json'
-const SECRET = 'secret'
+const SECRET = 'quorate.secret'
 
 async function identityOf(folder: string): Promise<string> {
   const { dev, ino } = await stat(folder, { bigint: true })

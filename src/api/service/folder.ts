@@ -12,6 +12,7 @@ import { log } from '../../runtime/telemetry/log.ts'
 import { discoverAndConnect, type FleetClientOptions } from '../discovery/connect.ts'
 import { JOIN_MS, type FleetOptions } from '../discovery/fleet-options.ts'
 import { openAlone } from '../discovery/alone.ts'
+import { drawsSecret } from '../discovery/loopback.ts'
 import { joinCluster } from '../discovery/fleet-process.ts'
 import type { Client } from '../node/client.ts'
 import { pickCore } from '../node/node-options.ts'
@@ -60,7 +61,7 @@ async function withSecret(
   options: FolderOptions,
   secretIn: (folder: string) => Promise<string | undefined>,
 ): Promise<FolderOptions> {
-  if (options.discover !== undefined || options.secret !== undefined) return options
+  if (options.discover !== undefined || !drawsSecret(options)) return options
   return { ...options, secret: await secretIn(options.dataDir) }
 }
 

@@ -228,9 +228,11 @@ function obstacleTo(view: ReplicaView, staying: readonly number[]): string {
   const { layout, reached, impasse, refusal } = view
   const away = presentIn(layout).filter((member) => !isIn(reached, member))
   if (impasse !== '' || refusal !== '') return impasse || refusal
+  const canTakeOver = mayShrink(view) && staying.length > 0
+  if (canTakeOver && staying.length === 1 && layout.target.length > 1 && !away.includes(staying[0] as number))
+    return `${namesOf(layout, staying)} alone would have every write on one disk. If the service runs so few processes, set QUORATE_MIN_PROCESSES=1`
   if (away.length > 0) return silenceOf(layout, away)
   if (layout.next !== undefined) return 'the others are still copying its keys'
-  const canTakeOver = mayShrink(view) && staying.length > 0
   return canTakeOver
     ? `the time was too short for ${namesOf(layout, staying)} to take over`
     : 'no other process is there to take its keys'

@@ -1,18 +1,17 @@
 /** All processes of a fleet stop, one disk is replaced, and the process with the empty disk starts first. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { minuteAt } from '../../../src/api/discovery/first-start.ts'
 import { connect } from '../../../src/index.ts'
 import { sharedCli } from '../../support/built-cli.ts'
+import { quorate } from '../../support/cli.ts'
 import { until } from '../../support/patience.ts'
 import { freePorts } from '../../support/ports.ts'
-import { PREVIOUS, unpacked } from './released.ts'
 
-const previous = await unpacked(PREVIOUS)
-const CURRENT = sharedCli()
 const KEYS = Array.from({ length: 20 }, (_, at) => `key-${at}`)
 
 interface Pod {
@@ -20,16 +19,19 @@ interface Pod {
   readonly output: () => string
 }
 
-test.for([
-  ['without firstStart', CURRENT, []],
-  [`without firstStart, on ${PREVIOUS}`, previous.main, []],
-  ['after the day of firstStart', CURRENT, ['--first-start', '2001-01-31']],
-] as const)('an empty process runs before the two with data, %s: all keys are served', async ([, main, flags]) => {
+test('an empty process runs before the two with data, and its operator sets the time that it offers: all keys are served', async () => {
   const discover = (await freePorts(3)).map((port) => `ws://127.0.0.1:${port}`)
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-first-start-'))
-  const start = (at: number, program = CURRENT, more: readonly string[] = []): Pod => {
+  const start = (at: number, firstStart: string): Pod => {
     const where = ['--listen', new URL(discover[at] as string).host, '--data', path.join(folder, `${at}`)]
-    const words = [program, 'serve', ...where, ...discover.flatMap((url) => ['--discover', url]), ...more]
+    const words = [
+      sharedCli(),
+      'serve',
+      ...where,
+      ...discover.flatMap((url) => ['--discover', url]),
+      '--first-start',
+      firstStart,
+    ]
     const child = spawn(process.execPath, words)
     onTestFinished(() => void child.kill('SIGKILL'))
     let output = ''
@@ -48,7 +50,7 @@ test.for([
     return client
   }
 
-  const evening = [0, 1, 2].map((at) => start(at))
+  const evening = [0, 1, 2].map((at) => start(at, minuteAt(Date.now())))
   const writer = await allServe(evening)
   await writer.map('carts').setMany(KEYS.map((key) => [key, 1] as const))
   await writer.close()
@@ -56,23 +58,19 @@ test.for([
   await Promise.all(evening.map(({ child }) => once(child, 'exit')))
   rmSync(path.join(folder, '2'), { recursive: true })
 
-  const empty = start(2, main, flags)
-  const isGuess = flags.length === 0
-  await until(() =>
-    empty.output().includes(isGuess ? 'a new cluster without data' : 'may only be created on 2001-01-31'),
-  )
-  if (isGuess) {
-    const early = await connect({ discover })
-    await early.map('carts').set('early', 1)
-    await early.close()
+  const empty = start(2, '2001-01-31T14:05Z')
+  await until(() => empty.output().includes('creates none'))
+  const [, offered = ''] = /set QUORATE_FIRST_START=(\S+Z)/.exec(empty.output()) ?? []
+  for (const where of ['--discover', '--replica']) {
+    const { stderr } = await quorate(['status', where, discover[2] as string, '--timeout', '2000'])
+    expect(stderr.replaceAll(/\s+/g, ' ')).toContain(`set QUORATE_FIRST_START=${offered}`)
   }
-  const withData = [0, 1].map((at) => start(at, CURRENT, flags))
-  if (isGuess) {
-    await until(() => empty.child.exitCode !== null)
-    start(2, main)
-  }
+  empty.child.kill('SIGKILL')
+  await once(empty.child, 'exit')
+  const again = start(2, offered)
+  await until(() => again.output().includes('1 of 3 processes are there'))
+  const withData = [0, 1].map((at) => start(at, offered))
   const reader = await allServe(withData)
   expect(await Promise.all(KEYS.map((key) => reader.map('carts').get(key)))).toEqual(KEYS.map(() => 1))
   expect(withData.map(({ child }) => child.exitCode)).toEqual([null, null])
-  expect(readdirSync(path.join(folder, '2')).includes('replica.older-copy-1')).toBe(isGuess)
 })

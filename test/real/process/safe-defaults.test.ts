@@ -125,7 +125,7 @@ describe('a lone store', () => {
 
     writeFileSync(path.join(cwd, 'monday.gz.part'), 'of the user')
     await quorate(['backup', 'monday.gz'], { cwd })
-    const modes = ['.quorate', '.quorate/secret', 'scripts/monday.gz'].map(
+    const modes = ['.quorate', '.quorate/quorate.secret', 'scripts/monday.gz'].map(
       (name) => statSync(path.join(project, name)).mode & 0o777,
     )
     expect([modes, readdirSync(cwd)]).toEqual([

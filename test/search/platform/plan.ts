@@ -5,6 +5,8 @@ export interface Setting {
   readonly storage: 'volume' | 'ephemeral' | 'memory'
   readonly pods: number
   readonly size?: number
+  /** With volumes. By default it is the number of pods that start together, and at most 3. */
+  readonly minProcesses?: number
   /** Whether the pods of a StatefulSet have fixed ids and addresses, in place of discovery. */
   readonly hasIds?: boolean
   /** Whether tombstones are collected after eight seconds, and not after a day. */

@@ -390,7 +390,10 @@ export function runPlan(plan: Plan, runWorld?: RunWorld): Promise<Finding | unde
     for (const event of plan.events) await platform.play(event)
     await platform.finish()
   }
-  return onPlatform(plan, program, runWorld)
+  const { pods, isOrdered } = plan.setting
+  const counts = plan.events.map((event) => (event.kind === 'scale' ? event.pods : Infinity))
+  const setting = { minProcesses: Math.min(isOrdered === true ? 1 : pods, ...counts), ...plan.setting }
+  return onPlatform({ ...plan, setting }, program, runWorld)
 }
 
 export function storyOf({ setting, events }: Plan, { law, what, timeline }: Finding): string {

@@ -258,7 +258,7 @@ test('a process that DNS does not list: serves as a client, is not ready, and jo
   }))
 
 test('two clusters that meet: the weaker stops and keeps its data, and the other warns and raises its tokens', () =>
-  holds({ storage: 'volume', pods: 3 }, async (platform) => {
+  holds({ storage: 'volume', pods: 3, minProcesses: 1 }, async (platform) => {
     const { controller, pods } = platform
     await platform.atRest()
     platform.excuseSplit(60_000)
@@ -295,20 +295,22 @@ test('another service with the same secret, whose name gives one stale address: 
     const machine = platform.world.machine('blog')
     ports.assign('127.8.0.1', machine)
     ports.resolve = (name, by) => (name === 'blog' ? [first(platform).address, '127.8.0.1'] : resolve(name, by))
-    const blog = await machine.run(() => openNode({ discover: 'blog:7101', secret: SECRET }))
+    const blog = await machine.run(() =>
+      openNode({ discover: 'blog:7101', secret: SECRET, firstStart: 'always', memory: true }),
+    )
     await sleep(10_000)
     expect(await machine.run(() => blog.map('carts').get('key-0'))).toBeUndefined()
     expect([blog.members().length, first(platform).node?.members().length]).toEqual([1, 3])
   }))
 
-test('joinOnly: joins a cluster, and never creates one', () =>
+test('without firstStart: a process joins a cluster, and never creates one', () =>
   holds({ storage: 'memory', pods: 1 }, async (platform) => {
     const { controller, pods } = platform
-    controller.release = { number: 2, options: { joinOnly: true } }
+    controller.release = { number: 2, options: { firstStart: undefined, minProcesses: 1 } }
     await platform.finish()
     await pods.delete(first(platform))
     await sleep(100_000)
-    expect([first(platform).node, pods.warnings.at(-1)]).toEqual([undefined, expect.stringContaining('only joins')])
+    expect([first(platform).node, pods.warnings.at(-1)]).toEqual([undefined, expect.stringContaining('creates none')])
   }))
 
 test('the only process, whose successor stalls: reports that it has not handed its keys over', () =>

@@ -126,7 +126,7 @@ test('a process without data is paused while it searches, and the fleet starts m
     const opening = rack.fleet('d')
     await sleep(1_000)
     rack.machine('d').pause()
-    await rack.fleet('abc')
+    await rack.fleet('abc', { discover: ['a', 'b', 'c'].map(urlOf) })
     await rack.node('a').map('carts').set('k', 1)
     rack.delay('abc', 'd', 200)
     rack.machine('d').resume()

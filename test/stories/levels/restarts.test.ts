@@ -165,6 +165,7 @@ describe('a restart without DNS', () => {
       const restart: Restart = (pod, more) => {
         const options = {
           discover: 'shop:7101',
+          firstStart: 'always',
           secret: 'the secret of this test',
           dataDir: path.join(folder, `${pod}`),
         }

@@ -156,21 +156,22 @@ describe('a handle with a level for each side', () => {
       )
     }))
 
-  test.for([{ level: { r: 1 } }, { level: { read: {} } }, { mode: 'cp', level: { read: 'one' } }])(
-    '%j: is refused',
-    (options) =>
-      withCarts(async (rack) => {
-        expect(() => rack.node('a').map('carts', options as never)).toThrow(
-          expect.objectContaining({ code: 'QUORATE_INVALID_OPTION' }),
-        )
-      }),
+  test.for([{ level: { r: 1 } }, { level: { read: {} } }])('%j: is refused', (options) =>
+    withCarts(async (rack) => {
+      expect(() => rack.node('a').map('carts', options as never)).toThrow(
+        expect.objectContaining({ code: 'QUORATE_INVALID_OPTION' }),
+      )
+    }),
   )
 })
 
-test('a handle with one misspelt level: is a warning, and the process starts', () =>
+test('a handle with one misspelt level: stops the start of its process', () =>
   withCarts(async (rack) => {
     rack.node('b').map('carts', { level: 'qourum' })
-    expect(rack.node('b').health()).toMatchObject({ ready: true, warnings: [expect.stringContaining('qourum')] })
+    expect(rack.node('b').health()).toMatchObject({
+      ready: false,
+      obstacles: [{ message: expect.stringContaining('qourum') as string }],
+    })
   }))
 
 describe('a handle with other quorums than its map', () => {

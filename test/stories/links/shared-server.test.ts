@@ -36,7 +36,7 @@ async function echo(request: IncomingMessage): Promise<string> {
 }
 
 async function nodeAt(server: Server, options: Partial<NodeOptions> = {}): Promise<Node> {
-  const node = await openNode({ id: 'a', server, secret, ...options })
+  const node = await openNode({ id: 'a', server, secret, memory: true, ...options })
   open.push(node)
   return node
 }

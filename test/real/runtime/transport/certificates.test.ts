@@ -74,7 +74,7 @@ describe('discover with certificates for localhost, at an address that they do n
     const asked = vi.spyOn(dns, 'lookup').mockResolvedValue([{ address: '127.0.0.2', family: 4 }] as never)
     syncBuiltinESMExports()
     onTestFinished(() => (asked.mockRestore(), syncBuiltinESMExports()))
-    open.push(await openNode({ ...where, tls: certificatesOf('valid') }))
+    open.push(await openNode({ ...where, firstStart: 'always', memory: true, tls: certificatesOf('valid') }))
     await using client = await connect({ ...where, tls: { ca } })
     return await client.map('carts').has('alice')
   }

@@ -33,9 +33,9 @@ const HARSH: Omit<SimulateOptions, 'seed'> = {
 const REGISTERS = { replicas: 5, keyspace: { mode: 'cp', n: 5, r: 3, w: 3, repair: 'off', sloppy: false } } as const
 
 test.for([
-  ['alter-uncopied', 4, {}],
+  ['alter-uncopied', 15, {}],
   ['alter-unrefused', 2, {}],
-  ['alter-unrefused', 76, REGISTERS],
+  ['alter-unrefused', 165, REGISTERS],
 ] as const)('%s is found out, with seed %i', ([breakage, seed, options]) => {
   const setting = { ...HARSH, ...options, seed }
   expect(faultsOf(simulate({ ...setting, breakage })).join('\n')).toMatch(/stale|linearizable/)
