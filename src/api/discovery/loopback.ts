@@ -7,15 +7,16 @@ import type { NodeOptions } from '../node/node-options.ts'
 
 export type Addressed = Partial<NodeOptions> & { readonly discover?: Discover | undefined }
 
-/** Whether all addresses in these valid options are on loopback. Without a secret, no other is ever allowed. */
+/** Whether no other machine can reach a replica with these valid options. Without a secret, only loopback is ever allowed. */
 export function isOnLoopback(options: Addressed): boolean {
-  const { secret, server, listen, advertise = [], peers = {}, join = [] } = options
+  const { secret, server, listen, advertise = [], peers = {}, join = [], discover } = options
   if (isMissing(secret)) return true
-  const urls = [advertise, Object.values(peers).map(urlOf), join].flat()
+  // A proxy can lead from other machines to a port on loopback.
+  const urls = [advertise, Object.values(peers).map(urlOf), join, Array.isArray(discover) ? discover : []].flat()
+  if (!urls.every(isLoopbackUrl)) return false
   const bound = server?.address()
-  const host =
-    server === undefined ? (listen?.host ?? 'localhost') : typeof bound === 'object' ? bound?.address : undefined
-  return isLoopback(host ?? '') && urls.every(isLoopbackUrl) && discoversOnLoopback(options)
+  if (server !== undefined) return typeof bound === 'object' && isLoopback(bound?.address ?? '')
+  return listen?.host === undefined ? discoversOnLoopback(options) : isLoopback(listen.host)
 }
 
 /** Whether discovery can give only addresses on loopback. */
