@@ -378,7 +378,7 @@ describe('what fails says one line and what to do:', () => {
     [2, ['serve', '--id', 'a', '--listen', '1', '--peer', 'b=ws://h:port'], 'replica b in --peer', 'ws://host:port'],
     [1, ['status', '--cluster-id', 'another'], 'QUORATE_UNAUTHORIZED', 'cluster'],
     [1, ['serve', '--id', 'a b', '--listen', '0'], 'QUORATE_INVALID_OPTION', 'letters'],
-    [1, ['serve', '--id', 'a', '--listen', '0.0.0.0:0'], 'QUORATE_INVALID_OPTION', 'secret'],
+    [1, ['serve', '--id', 'a', '--listen', '0.0.0.0:0', '--memory'], 'QUORATE_INVALID_OPTION', 'secret'],
     [1, ['get', 'carts', 'x', '--level', 'most'], 'QUORATE_INVALID_OPTION', 'quorum, all'],
     [1, ['get', 'carts', ''], 'QUORATE_INVALID_OPTION', 'not empty'],
     [1, ['get', 'no keyspace', 'x'], 'QUORATE_INVALID_OPTION', 'letters'],

@@ -28,7 +28,11 @@ test('a node that takes encrypted links only: commands encrypt, unless they are 
 
 test('serve with a certificate: it listens for wss', async () => {
   const certificate = ['--tls-cert', pem('valid.pem'), '--tls-key', pem('valid.key')]
-  const { stdout } = await quorateLines(1, ['serve', '--id', 'a', '--listen', '0', '--json', ...certificate], { env })
+  const { stdout } = await quorateLines(
+    1,
+    ['serve', '--id', 'a', '--listen', '0', '--memory', '--json', ...certificate],
+    { env },
+  )
   expect(JSON.parse(stdout.split('\n', 1)[0] as string)).toMatchObject({
     event: 'ready',
     url: expect.stringMatching(/^wss:/) as string,
@@ -38,10 +42,21 @@ test('serve with a certificate: it listens for wss', async () => {
 test.for([
   [2, ['get', 'carts', 'x', '--encrypt', 'some'], '--encrypt is "some": use all or none'],
   [2, ['get', 'carts', 'x', '--tls-ca', '/nowhere.pem'], '--tls-ca cannot be read'],
-  [1, ['serve', '--id', 'a', '--listen', '0', '--encrypt', 'all'], 'encrypt needs a `secret`'],
+  [1, ['serve', '--id', 'a', '--listen', '0', '--memory', '--encrypt', 'all'], 'encrypt needs a `secret`'],
   [
     1,
-    ['serve', '--id', 'a', '--listen', '0', '--tls-cert', pem('expired.pem'), '--tls-key', pem('expired.key')],
+    [
+      'serve',
+      '--id',
+      'a',
+      '--listen',
+      '0',
+      '--memory',
+      '--tls-cert',
+      pem('expired.pem'),
+      '--tls-key',
+      pem('expired.key'),
+    ],
     'tls.cert has expired',
   ],
 ] as const)('exit code %i for %j', async ([code, args, said]) => {

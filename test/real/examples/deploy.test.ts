@@ -93,7 +93,12 @@ class Site {
         .replace(/^--data=\/data$/, `--data=${path.join(folder, host)}`)
         .replace(/^\/(?:data|var\/lib\/quorate)$/, path.join(folder, kind))
     })
-    const env = { ...process.env, QUORATE_SECRET: SECRET, NAMES: namesFile() }
+    const env = {
+      ...process.env,
+      QUORATE_SECRET: SECRET,
+      QUORATE_FIRST_START: new Date().toISOString(),
+      NAMES: namesFile(),
+    }
     const child = spawn(
       process.execPath,
       ['--import', path.join(folder, 'names.mjs'), main, 'serve', ...words, ...QUICK, ...more],
@@ -206,7 +211,7 @@ test('quorate.service: systemd knows each setting in its section', needs('system
 test('quorate.service: a wrong command line ends the restarts, and an unusable directory does not', () => {
   const final = Number(/^RestartPreventExitStatus=(\d+)$/m.exec(textOf('quorate.service'))?.[1])
   const exitOf = (...words: readonly string[]): number | null =>
-    spawnSync(process.execPath, [main, 'serve', '--id', 'a', '--listen', '127.0.0.1:0', ...words]).status
+    spawnSync(process.execPath, [main, 'serve', '--id', 'a', '--listen', '127.0.0.1:0', '--memory', ...words]).status
   expect([exitOf('--no-such-option'), exitOf('--data', path.join(FILES, 'Dockerfile', 'a'))]).toEqual([final, 1])
 })
 

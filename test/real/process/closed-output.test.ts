@@ -45,7 +45,7 @@ test.for(['serve', 'start'])('quorate %s: goes on serving, while an export and a
   const place = await freePlace()
   onTestFinished(place.remove)
   const address = `127.0.0.1:${place.port + 1}`
-  const args = command === 'serve' ? ['--id', 'a', '--listen', address] : ['--replicas', '1', ...place.args]
+  const args = command === 'serve' ? ['--id', 'a', '--listen', address, '--memory'] : ['--replicas', '1', ...place.args]
   const server = unread([sharedCli(), command, ...args])
   await until(() => answers(address))
   await using client = await connect({ replicas: { a: `ws://${address}` } })

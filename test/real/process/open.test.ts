@@ -253,7 +253,11 @@ describe('with others', () => {
   test('quorate serve: starts with empty variables, and warns of those that its flags override', async () => {
     const [port] = await freePorts(1)
     const env = { ...EMPTY, QUORATE_DISCOVER: 'localhost:7101', QUORATE_REPLICAS: 'ws://127.0.0.1:7101' }
-    const { printed } = await started([sharedCli(), 'serve', '--id', 'a', '--listen', `${port}`], 'serves', env)
+    const { printed } = await started(
+      [sharedCli(), 'serve', '--memory', '--id', 'a', '--listen', `${port}`],
+      'serves',
+      env,
+    )
     await until(() => printed().includes('warning'))
     expect(printed()).toContain('QUORATE_DISCOVER, QUORATE_REPLICAS are not used')
   })
@@ -261,7 +265,7 @@ describe('with others', () => {
   test('quorate serve: takes variables, lets flags win, and warns of an unknown one', async () => {
     const [port] = await freePorts(1)
     const env = { QUORATE_ID: 'from-variable', QUORATE_LISTEN: '1', QUORATE_FOLDER: 'x', QUORATE_LISTENS: `${port}` }
-    const { printed } = await started([sharedCli(), 'serve', '--listen', `${port}`], 'serves', env)
+    const { printed } = await started([sharedCli(), 'serve', '--memory', '--listen', `${port}`], 'serves', env)
     expect(printed()).toContain(`replica from-variable serves ws://127.0.0.1:${port}`)
     expect(printed()).toContain('QUORATE_FOLDER is unknown')
   })
@@ -279,7 +283,8 @@ describe('bad input', () => {
     [{ QUORATE_WAIT: 'maybe' }, /use true or false/],
     [{ QUORATE_LISTEN: '0.0.0.0:0' }, /without a secret/],
     [{ QUORATE_DISCOVER: 'shop' }, /discover is/],
-    [{ QUORATE_SIZE: '3' }, /size needs `discover`/],
+    [{ QUORATE_SIZE: '3' }, /QUORATE_SIZE\) needs `discover`/],
+    [{ QUORATE_FIRST_START: '2027-01-31T14:05Z', QUORATE_DISCOVER: '' }, /QUORATE_FIRST_START\) needs `discover`/],
     [{ QUORATE_PEER: 'b=ws://127.0.0.1:7102' }, /QUORATE_ID/],
     [{ QUORATE_HTTP: '7201' }, /mountHttp/],
   ] as const)('%o: is refused', async ([env, message]) => {

@@ -69,6 +69,6 @@ test.for([
   [['--join', '7101'], /The address in --join/],
   [['--join', 'ws://127.0.0.1:1', '--peer', 'b=ws://127.0.0.1:2'], /--join takes no --peer/],
 ] as const)('serve %j is refused', async ([args, message]) => {
-  const ran = await quorate(['serve', '--id', 'd', '--listen', '0', ...args])
+  const ran = await quorate(['serve', '--id', 'd', '--listen', '0', '--memory', ...args])
   expect(ran).toMatchObject({ code: 2, stderr: expect.stringMatching(message) as string })
 })
