@@ -133,6 +133,7 @@ export class DotRequest {
   /** Asks the coordinating replica. If one was asked before and cannot be reached now, the write waits for it. */
   send(turn: Turn): void {
     const write = this.#write
+    if (write.isOutdated) return
     const { view } = turn
     const { list } = write.plan
     const position = this.#incarnation === 0 ? this.#choose(turn) : positionOf(this.#incarnation, list, view)

@@ -88,8 +88,13 @@ export class Restarts {
       // Operations on registers continue in their own way.
       if (call === undefined || call.kind === 'register-get' || call.kind === 'change') {
         turn(operation, (its) => operation.displaced(its), now, step)
-      } else this.#restart(operation, now, step)
+      } else turn(operation, () => (operation.isOutdated = true), now, step)
     }
+  }
+
+  /** A replica that has lost the key cannot be asked again for a dot, so a write first waits for the answer that is under way. */
+  afterTurn(operation: Operation, turn: Turn, now: Now, step: Step): void {
+    if (!operation.awaitsAnswerBeforeRestart(turn)) this.#restart(operation, now, step)
   }
 
   /** Restarts the reads if a debt has ended. Answers from before lack the writes that were owed. */

@@ -87,6 +87,8 @@ export abstract class Operation {
   readonly deadlineMs: number
   /** When answers are overdue, and `hedge` is called. */
   hedgeAtMs: number = Infinity
+  /** Set once its quorum no longer holds. It then sends nothing more, and restarts after a turn (coordinator/restarts.ts). */
+  isOutdated = false
   /** Positions that were asked anything; that answered as needed; that cannot answer any more. */
   asked = 0
   answered = 0
@@ -233,6 +235,11 @@ export abstract class Operation {
       { code: 'QUORATE_UNAVAILABLE', why: 'the members have changed meanwhile, and the key has other replicas now' },
       turn,
     )
+  }
+
+  /** Whether a request is under way whose answer the restarted call could not get again. */
+  awaitsAnswerBeforeRestart(_turn: Turn): boolean {
+    return false
   }
 
   /** Another operation replaces this one. Returns false if no caller waits for it. */
