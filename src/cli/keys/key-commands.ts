@@ -178,7 +178,7 @@ ${CLIENT_NOTES}`,
       if (typed !== undefined) return deleteTyped(typed, input, output)
       const keyspace = await existing(client, input.positional(0))
       if (keyspace.mode === 'cp') return deleteRegister(keyspace, input, output)
-      printPut(await keyspace.delete(key, putOptions(input)), output)
+      printPut(await keyspace.deleteCurrent(key, putOptions(input)), output)
     }),
 }
 

@@ -35,6 +35,8 @@ export interface ClusterPlan {
   readonly port: number
   /** `undefined` for the default. */
   readonly clusterId: string | undefined
+  /** Whether the HTTP servers of the replicas ask for no credentials. */
+  readonly isHttpOpen?: boolean
   readonly dataDir: string
   readonly replicas: readonly PlannedReplica[]
   /** The initial number of replicas. */

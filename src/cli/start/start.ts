@@ -43,8 +43,9 @@ async function start(input: Input, output: Output): Promise<void> {
   })
   await checkPorts(plan)
   let began = false
-  const secret = input.flag('no-http-auth') ? undefined : secretIn(environment(), 'QUORATE_SECRET')
-  const cluster = new RunningCluster(plan, { isLed: input.flag('leader'), secret }, (event) => {
+  const isHttpOpen = input.flag('no-http-auth')
+  const secret = isHttpOpen ? undefined : secretIn(environment(), 'QUORATE_SECRET')
+  const cluster = new RunningCluster({ ...plan, isHttpOpen }, { isLed: input.flag('leader'), secret }, (event) => {
     if (output.json || began) printEvent(event, output, signals)
     else if (event.event === 'ready') output.progress(`replica ${event.replica} serves …`)
   })

@@ -94,6 +94,7 @@ function childArgs(plan: ClusterPlan, replica: PlannedReplica, links: Links): st
   const { id, port, dataDir, httpPort, process: name } = replica
   const own = ['--id', id, '--listen', `${HOST}:${port}`, '--data', dataDir, '--http', `${HOST}:${httpPort}`]
   const cluster = plan.clusterId === undefined ? [] : ['--cluster-id', plan.clusterId]
+  if (plan.isHttpOpen === true) own.push('--no-http-auth')
   const joining = name === undefined ? [] : ['--process', name]
   if (replica.joins && others.length > 0) joining.push('--joins')
   if (replica.joins || name !== undefined) joining.push('--advertise', links.urlOf(id))

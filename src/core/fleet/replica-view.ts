@@ -84,11 +84,10 @@ export function whyNotReady(
   if (leaving.length > 0) return `the keys of ${namesOf(layout, leaving)} are being handed over`
   const short = notServing(view).filter((holder) => members[holder]?.isUnfit !== true)
   if (short.length > 0) return `it waits for ${namesOf(layout, short)} to serve again, or to be left out`
-  const isSpare = !target.includes(own.id) && target.length >= (fleet?.size ?? Infinity)
+  const isLeftOut = target.length >= (fleet?.size ?? Infinity) || (hasZones(layout) && lacksZone(layout, index))
+  const isSpare = !target.includes(own.id) && isLeftOut
   if (isSpare) return layout.next === undefined ? undefined : 'other members are moving keys'
   if (now.holders.includes(index) || isOnTrial) return undefined
-  if (hasZones(layout) && lacksZone(layout, index) && !target.includes(own.id))
-    return 'the other members have zones, so it gets no keys without one. Set QUORATE_ZONE'
   return own.isUnfit === true && !target.includes(own.id)
     ? 'its disk was full, so it gets no keys for ten minutes. Give it more space, and restart it'
     : 'it is copying its share of the keys'

@@ -78,7 +78,7 @@ export class KvRoutes {
     if (keyspace?.mode === 'cp') return deleteRegister(keyspace, this.#bounded(request))
     const options = this.#putOptions(request)
     if (keyspace === undefined) return noSuchKeyspace()
-    return putAnswer(await keyspace.delete(request.key, options))
+    return putAnswer(await keyspace.deleteCurrent(request.key, options))
   }
 
   /** A page of a keyspace in key order. `next` is the `after` of the following page, if there is one. */

@@ -24,5 +24,5 @@ test('an orderly deploy beside a client 150 ms away: leaves no addition in doubt
     clearInterval(timer)
     expect(new Set(await Promise.all(calls))).toEqual(new Set(['ok']))
     const sums = await Promise.all(KEYS.map((key) => rack.node('d').map('hits', { type: 'counter' }).get(key)))
-    expect(sums.reduce((all = 0, one = 0) => all + one)).toBe(calls.length)
+    expect(sums.reduce((all, one) => all + one)).toBe(calls.length)
   }))

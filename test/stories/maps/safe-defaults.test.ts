@@ -90,3 +90,50 @@ test('a CP handle with a level for reads and one for writes: takes both', () =>
     await prices.set('tea', 2)
     expect(await prices.get('tea', { level: 'quorum' })).toBe(2)
   }))
+
+test('a delete of an lww keyspace: does not erase a put that was called after it', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const keyspace = rack.node('a').keyspace('seats', { mode: 'ap', conflicts: 'lww' })
+    for (const key of ['at the first call', 'later']) {
+      await Promise.all([keyspace.delete(key), keyspace.put(key, 'new')])
+      expect((await keyspace.get(key)).value).toBe('new')
+    }
+  }))
+
+test('an update that merges siblings: keeps the latest of their expiries', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const keyspace = rack.node('a').keyspace<string[]>('lists', { mode: 'ap', resolve: (lists) => lists.flat() })
+    await keyspace.put('k', ['for ever'])
+    await keyspace.put('k', ['brief'], { ttlMs: 10_000 })
+    await keyspace.update('k', (list = []) => [...list, 'more'])
+    await sleep(20_000)
+    expect((await keyspace.get('k')).value).toContain('for ever')
+  }))
+
+test('all clocks jump ahead, as when a laptop wakes: a CP value that is written at once gets its whole lifetime', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const logins = rack.node('a').map('logins', { mode: 'cp' })
+    await rack.machine('a').run(() => logins.set('old', 1, { ttlMs: MINUTE_MS }))
+    await sleep(6_000)
+    for (const name of 'abc') rack.machine(name).clock.setOffset(60 * MINUTE_MS)
+    await rack.machine('a').run(() => logins.set('new', 1, { ttlMs: 10 * MINUTE_MS }))
+    await sleep(2_000)
+    expect(await rack.machine('a').run(() => Promise.all([logins.has('old'), logins.has('new')]))).toEqual([
+      false,
+      true,
+    ])
+  }))
+
+test('one of two members has a clock that is ahead: the values of the other expire in time', () =>
+  inRack({}, async (rack) => {
+    rack.machine('b').clock.setOffset(10 * MINUTE_MS)
+    await rack.named('ab')
+    await sleep(6_000)
+    const logins = rack.node('a').map('logins', { mode: 'cp' })
+    await rack.machine('a').run(() => logins.set('k', 1, { ttlMs: 15_000 }))
+    await sleep(16_000)
+    expect(await rack.machine('a').run(() => logins.has('k'))).toBe(false)
+  }))
