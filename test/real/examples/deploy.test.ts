@@ -211,7 +211,7 @@ test('quorate.service: systemd knows each setting in its section', needs('system
 test('quorate.service: a wrong command line ends the restarts, and an unusable directory does not', () => {
   const final = Number(/^RestartPreventExitStatus=(\d+)$/m.exec(textOf('quorate.service'))?.[1])
   const exitOf = (...words: readonly string[]): number | null =>
-    spawnSync(process.execPath, [main, 'serve', '--id', 'a', '--listen', '127.0.0.1:0', '--memory', ...words]).status
+    spawnSync(process.execPath, [main, 'serve', '--id', 'a', '--listen', '127.0.0.1:0', ...words]).status
   expect([exitOf('--no-such-option'), exitOf('--data', path.join(FILES, 'Dockerfile', 'a'))]).toEqual([final, 1])
 })
 
