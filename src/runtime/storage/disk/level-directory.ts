@@ -191,7 +191,7 @@ async function isFresh(directory: string): Promise<boolean> {
     const others = names.filter((name) => !BEFORE_FIRST_WRITE.test(name)).slice(0, 3)
     throw refuse(
       `The data directory ${directory} is not empty and contains no complete database (${others.join(', ')}). ` +
-        'Name an empty directory for the data; if this one held a replica, a part of it is missing. ' +
+        'Move your own files out, or name an empty directory for the data. If this one held a replica, a part of it is missing. ' +
         START_OVER,
     )
   }
