@@ -14,7 +14,7 @@ test('a host name in an address: stands for all its machines, and is kept beside
     world.ports.resolve = (name) => (name === 'shop' ? [here, there] : [there])
     const seeker = { self: '', isSecure: false }
     const urls = [here, there].map((host) => `ws://${host}:7101`)
-    expect(await find(['ws://shop:7101'], seeker)).toEqual({ urls, expected: urls.slice(1) })
+    expect(await find(['ws://shop:7101'], seeker)).toEqual({ urls, expected: urls.slice(1), here: urls.slice(0, 1) })
     expect((await find(['ws://one:7101', 'ws://two:7101'], seeker)).urls).toEqual(['ws://one:7101', 'ws://two:7101'])
     await expect(find(['wss://shop:7101'], seeker)).rejects.toThrow(/give discover as shop:7101/)
   }))

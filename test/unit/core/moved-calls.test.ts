@@ -153,13 +153,21 @@ test('a put while its key moves: needs its quorum before and after, and goes on 
   expect(bench.answer(write as Write, ADDED).replies).toMatchObject([{ result: { kind: 'put' } }])
 })
 
+/** The replicas answer a later ping, so the answers that a write waits for before it begins anew will not come. */
+function afterLostAnswers(host: HostedCoordinator, replicas: readonly number[], firstIncarnation = 1): Step {
+  host.monoMs += 800
+  for (const replica of replicas) host.pong(replica, { incarnation: firstIncarnation + replica })
+  return host.tick(1)
+}
+
 test('an update that is begun anew because its key moves, and finds the key changed: has no effect', () => {
   const bench = new Bench()
   bench.update(movingKey())
   bench.learn(COPYING)
-  const { messages, to } = bench.learn(JOINT)
-  expect(messages).toMatchObject([{ kind: 'assign', again: true }])
-  const { replies } = bench.refuse(messages[0] as Assign, to[0] as number, 'not-current')
+  expect(bench.learn(JOINT).messages).toEqual([])
+  const { messages, to } = afterLostAnswers(bench, [0, 1, 2, ADDED], 100)
+  expect(messages.filter(({ kind }) => kind !== 'ping')).toMatchObject([{ kind: 'assign', again: true }])
+  const { replies } = bench.refuse(messages.at(-1) as Assign, to.at(-1) as number, 'not-current')
   expect(replies).toMatchObject([{ result: { code: 'QUORATE_CONDITION_FAILED', outcome: 'none' } }])
 })
 
@@ -198,7 +206,8 @@ test('a write that the replica of this process has not answered: may still get i
   const assignsIn = ({ messages }: Step): Assign[] => messages.filter((message) => message.kind === 'assign')
   const first = KEYS.flatMap((key) => assignsIn(host.call({ kind: 'put', tag: key, keyspace, key, value: null })))
   learn(COPYING)
-  const again = assignsIn(learn(JOINT))
+  learn(JOINT)
+  const again = assignsIn(afterLostAnswers(host, [1, 2, ADDED]))
   expect(again.length).toBeGreaterThan(0)
   // A mark for a dot that may be lost would make the replica refuse a write that it does not know.
   for (const { key, op } of again) expect(op).toBe(first.find((one) => one.key === key)?.op)

@@ -31,7 +31,7 @@ function engineOf(coordinator: object): Engine {
     system: currentSystem(),
     coordinator: {
       tick: () => {},
-      peers: { usable: () => false, wake: () => {} },
+      peers: { usable: () => false, wake: () => {}, clockOffsets: {} },
       ...coordinator,
     } as unknown as Coordinator,
     local: undefined,
