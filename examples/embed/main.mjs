@@ -14,9 +14,9 @@ await cartsAt('b').set('alice', ['tea'])
 console.log('two sets:', await cartsAt('c').get('alice'))
 assert.deepEqual(await cartsAt('c').get('alice'), ['tea'])
 
-// Ten updates at once, through all three replicas. A CP map loses none, whatever fails meanwhile.
+// Ten updates at once, through all three replicas. The map loses none, whatever fails meanwhile.
 /** @type {(id: string) => import('quorate').ReplicatedMap<string[]>} */
-const ordersAt = (id) => cluster.node(id).map('orders', { mode: 'cp' })
+const ordersAt = (id) => cluster.node(id).map('orders')
 const items = Array.from({ length: 10 }, (_, i) => `item ${i}`)
 await Promise.all(
   items.map((item, i) => ordersAt(['a', 'b', 'c'][i % 3] ?? 'a').update('alice', (order = []) => [...order, item])),

@@ -20,9 +20,9 @@ for (const from of cluster.ids) {
 // Each key has six copies, and a write waits for two of the three in Dublin. The store derives the read quorum from that.
 /** @type {(zone: string) => import('quorate').ReplicatedMap<string>} */
 const ordersIn = (zone) => nodeIn(zone).map('orders', { n: 6, write: 'majority of @dublin' })
-// A key that is read and then changed belongs in a CP map, whose updates stay at home too.
+// Updates stay at home too.
 /** @type {import('quorate').ReplicatedMap<number>} */
-const stock = nodeIn('dublin').map('stock', { mode: 'cp', n: 6, phase2: 'majority of @dublin' })
+const stock = nodeIn('dublin').map('stock', { n: 6, write: 'majority of @dublin' })
 const [home, abroad] = [ordersIn('dublin'), ordersIn('virginia')]
 
 // The first call of a process also registers its map, which takes a majority from both regions. It is not timed.

@@ -38,7 +38,7 @@ const finds = (/** @type {Promise<void>} */ explored, /** @type {RegExp} */ faul
 
 module.exports = (/** @type {(name: string, run: () => Promise<void>) => unknown} */ test) => {
   test('get and set in an AP map lose an update', () => finds(nobodyIsForgotten(joinWaitlistCarelessly), /has joined/))
-  test('update in a CP map loses none', () => nobodyIsForgotten(joinWaitlist))
+  test('update loses none', () => nobodyIsForgotten(joinWaitlist))
   test('a lock alone sells a seat twice', () => finds(seatIsSoldOnce(sellSeatCarelessly), /was sold to/))
   test('a lock with its fencing token sells it once', () => seatIsSoldOnce(sellSeat))
 }

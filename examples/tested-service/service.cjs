@@ -19,11 +19,11 @@ async function joinWaitlistCarelessly(store, name) {
 }
 
 /**
- * Mended: in a CP map, `update` is atomic.
+ * Mended: `update` is atomic.
  * @type {(store: Store, name: string) => Promise<unknown>}
  */
 function joinWaitlist(store, name) {
-  const waitlists = store.map('waitlists', { mode: 'cp' })
+  const waitlists = store.map('waitlists')
   return waitlists.update('premiere', (names) => [.../** @type {string[]} */ (names ?? []), name])
 }
 

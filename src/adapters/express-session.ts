@@ -3,6 +3,7 @@
  * `session({ store: quorateSessions(session, store.map('sessions')), secret })`.
  */
 import type { EventEmitter } from 'node:events'
+import { QuorateError } from '../core/base/errors.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import { TTL_MS_MAX } from '../core/model/options/options.ts'
 import type { ReplicatedMap } from '../api/maps/map.ts'
@@ -53,7 +54,12 @@ export function quorateSessions<Base extends EventEmitter>(
       if (stored === undefined) throw new SessionGone()
       return { ...stored, cookie }
     }
-    await sessions.update(id, change, ttlOf(given)).catch((error: unknown) => {
+    const touched = sessions.update(id, change, ttlOf(given)).catch((error: unknown) => {
+      // A map with `conflicts: 'lww'` refuses a strict update.
+      if (!(error instanceof QuorateError) || error.code !== 'QUORATE_INVALID_OPTION') throw error
+      return sessions.update(id, change, { ...ttlOf(given), level: 'one' })
+    })
+    await touched.catch((error: unknown) => {
       if (!(error instanceof SessionGone)) throwRepeatable(error)
     })
   }

@@ -176,7 +176,8 @@ export class InboundFrames {
   #writesNoted(link: Link): (request: RequestMessage | BatchRequest) => void {
     return (request) => {
       const isWrite = request.kind === 'write-many' || (request.kind === 'write' && !request.repairs)
-      if (!isWrite && request.kind !== 'assign' && request.kind !== 'assign-many') return
+      const isNew = request.kind === 'assign' || request.kind === 'assign-many' || request.kind === 'accept-update'
+      if (!isWrite && !isNew) return
       const records = this.#engine.refusals.local?.replica.recordsOf(request.keyspace)
       if (records !== undefined) this.#config.coordinator.samplers.clientWrote(link, records)
     }

@@ -18,6 +18,7 @@ import { errorFrom } from '../core/base/shape.ts'
 import type { KeyName } from '../core/model/hash-tree/hash-tree.ts'
 import { recordSizeBytes } from '../core/model/hash-tree/session-message.ts'
 import { definitionFingerprint } from '../core/model/options/keyspace-definition.ts'
+import { sizeOf } from '../core/model/records/record-size.ts'
 import type { BatchRequest, LocalMessage, ToReplica } from '../core/protocol/message.ts'
 import { isSessionRequest, KINDS } from '../core/protocol/message-kinds.ts'
 import { requestsOf } from '../core/protocol/batch-message.ts'
@@ -523,6 +524,7 @@ function keysIn(message: ToReplica, replica: Replica): readonly KeyName[] | unde
 function valueBytesIn(message: ToReplica): number {
   if (message.kind === 'write') return recordSizeBytes(message)
   if (message.kind === 'accept' || message.kind === 'amend') return message.state.value?.length ?? 0
+  if (message.kind === 'accept-update') return sizeOf(message.proposal?.record)
   return message.kind === 'assign' ? (message.value?.length ?? 0) : 0
 }
 

@@ -1,6 +1,8 @@
 /** No acknowledged write is destroyed, and no cluster becomes two (docs/internals/offers.md). */
 import type { Mutant } from './mutant.ts'
 
+const AGREED = ['stories/maps/agreed-updates.test.ts', 'stories/maps/slow-replica.test.ts']
+
 export const KEPT_MUTANTS: readonly Mutant[] = [
   {
     name: 'refused-record-counts-as-copied',
@@ -67,11 +69,35 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     tests: ['stories/maps/updates.test.ts'],
   },
   {
-    name: 'orderer-does-not-wait',
-    file: 'core/offers/orderer-handover.ts',
-    before: 'return replicas.some((peer) => this.#awaits(peer, nowMs))',
-    after: 'return false',
-    breaks: 'a restart loses no update',
-    tests: ['stories/maps/updates.test.ts'],
+    name: 'updates-go-to-an-orderer',
+    file: 'core/updates/way.ts',
+    before: "  if (isStrict) return 'strict'\n",
+    after: '  if (isStrict) return WITHOUT_ROUND\n',
+    breaks: 'no crash or broken link loses an acknowledged update',
+    tests: AGREED,
+  },
+  {
+    name: 'update-accepted-below-its-promise',
+    file: 'core/replica/update-acceptor.ts',
+    before: 'const isOver = ballot < promised || ',
+    after: 'const isOver = ',
+    breaks: 'a replica accepts no update below the ballot that it has promised',
+    tests: AGREED,
+  },
+  {
+    name: 'open-proposal-is-passed-over',
+    file: 'core/updates/agreement.ts',
+    before: '    if (finishing !== undefined) return finishing\n',
+    after: '',
+    breaks: 'a proposal that may be chosen is finished before the next function runs',
+    tests: AGREED,
+  },
+  {
+    name: 'preempted-update-runs-again',
+    file: 'core/updates/agreement.ts',
+    before: '    if (round.mayBeAccepted) {',
+    after: '    if (false as boolean) {',
+    breaks: 'an update that was preempted counts once',
+    tests: AGREED,
   },
 ]

@@ -105,6 +105,12 @@ function onMap(
   }
 }
 
+/** A last-writer-wins map refuses a strict update, so a set takes the place of any that may be one. */
+function allowedIn({ conflicts, r, read }: MapPlan, call: Call): Call {
+  const isWeak = call.level === 'one' && r === undefined && read === undefined
+  return conflicts === 'lww' && call.kind === 'update' && !isWeak ? { ...call, kind: 'set' } : call
+}
+
 export class Calls {
   readonly operations: Operation[] = []
   /** The number of calls that stories have made. */
@@ -121,8 +127,9 @@ export class Calls {
   }
 
   /** Resolves when the call has ended, which it never does if its process is killed. */
-  async make(caller: Caller, call: Call, { isNoted = true } = {}): Promise<readonly Operation[]> {
+  async make(caller: Caller, drawn: Call, { isNoted = true } = {}): Promise<readonly Operation[]> {
     const { pods, ledger, plan } = this.#site
+    const call = allowedIn(plan.maps[drawn.map] as MapPlan, drawn)
     const { kind, map, keys, level } = call
     const options = plan.maps[map] as MapPlan
     const operations = keys.map((key): Operation => ({

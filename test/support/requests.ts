@@ -33,6 +33,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
   const context = { vector: [], cloud: [] }
   const held = [{ keyspace, key, digest: 1 }]
   const layout = bootstrapped('x')
+  const bid = { ...at, bidder: 1, recoveryEpochs: [], ballot: 1 }
   return {
     ping: { kind: 'ping', sentAt: 1 },
     read: { kind: 'read', ...at, digest: false },
@@ -44,6 +45,24 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     collections: { kind: 'collections', ...head, keyspace },
     'read-keys': { kind: 'read-keys', ...head, keyspace, keys: [key] },
     watch: { kind: 'watch', ...head, keyspace, prefix: '', isKey: false, run: 0, since: 0, waits: false },
+    'prepare-update': {
+      kind: 'prepare-update',
+      ...bid,
+      ticket: 1,
+      holdMs: 100,
+      digest: false,
+      lineageAbove: undefined,
+    },
+    'accept-update': {
+      kind: 'accept-update',
+      ...bid,
+      stage: 'commit',
+      layoutNumber: 0,
+      asOf: 0,
+      ifCurrent: false,
+      proposal: undefined,
+    },
+    'withdraw-update': { kind: 'withdraw-update', ...at, bidder: 1 },
     prepare: { kind: 'prepare', ...at, recoveryEpochs: [], ballot },
     accept: { kind: 'accept', ...at, recoveryEpochs: [], ballot, state },
     amend: { kind: 'amend', ...at, recoveryEpochs: [], ballot, after: ballot, keeps: 0, state },

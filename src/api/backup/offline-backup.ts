@@ -4,6 +4,7 @@
  * The copies of each key are merged as replicas would merge them. Writes that only the lost replicas acknowledged are missing,
  * and the last change of a register may never have been acknowledged.
  */
+import { committedOf } from '../../core/model/records/proposal.ts'
 import { compareKeys } from '../../core/base/key-order.ts'
 import { NO_BALLOT, isSameBallot } from '../../core/base/ballot.ts'
 import { wallOf } from '../../core/model/records/hybrid-time.ts'
@@ -156,7 +157,8 @@ export class SurvivingKeyspace implements SavedKeyspace {
   }
 
   /** `undefined` for the journal, and for a register that never accepted a value. */
-  #copyOf(key: string, record: StoredRecord | undefined, unwritten: readonly Unwritten[]): KeyCopy | undefined {
+  #copyOf(key: string, stored: StoredRecord | undefined, unwritten: readonly Unwritten[]): KeyCopy | undefined {
+    const record = committedOf(stored)
     const isReserved = this.definition.leader === true && isJournalKey(key)
     if (record === undefined || isReserved) return undefined
     if (record.kind !== 'register') {

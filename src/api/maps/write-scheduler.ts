@@ -25,7 +25,7 @@ import { within } from '../calls/call-options.ts'
 import { QueuedCall, type CallQueue } from '../calls/call-queues.ts'
 import { isObserved } from '../calls/tickets.ts'
 import { QUEUED, WriteOrder, type WriteKind } from '../calls/write-order.ts'
-import { FoldedUpdate, type Updated } from './folded-update.ts'
+import { Edit, FoldedUpdate, type Updated } from './folded-update.ts'
 import { FoldedWrites } from './folded-writes.ts'
 import { TWINS, type ApMapConfig, type MapWrite, type PutValue } from './map-write.ts'
 import type { MapChange } from './map.ts'
@@ -74,7 +74,7 @@ export class WriteScheduler<V> implements SetOrder {
     return admission === 'deferred' ? this.#defer(write, value) : this.#run(write, value)
   }
 
-  update(write: MapWrite, change: MapChange<V>): Promise<Updated<V>> {
+  update(write: MapWrite, change: MapChange<V> | Edit): Promise<Updated<V>> {
     const { key } = write
     this.#config.gate.hastenWrites(this.#config.name, key)
     this.#sets.startAheadIn(this.#order, key)
@@ -107,7 +107,7 @@ export class WriteScheduler<V> implements SetOrder {
     return this.#order.wait(write.key, kind, write.allowance, () => this.#setInSteps(write, value))
   }
 
-  #updateAfterOthers(write: MapWrite, change: MapChange<V>): Promise<Updated<V>> {
+  #updateAfterOthers(write: MapWrite, change: MapChange<V> | Edit): Promise<Updated<V>> {
     return this.#order.wait(write.key, QUEUED, write.allowance, () => this.#enqueue(write, change))
   }
 
@@ -124,11 +124,12 @@ export class WriteScheduler<V> implements SetOrder {
   }
 
   async #setAsUpdate(write: MapWrite, value: Uint8Array): Promise<Receipt> {
-    const { read, write: receipt } = await this.#enqueue(write, value)
+    write.isSet = true
+    const { read, write: receipt } = await this.#enqueue(write, new Edit(() => value))
     return receipt.after({ ms: write.elapsedMs, read })
   }
 
-  #enqueue(write: MapWrite, change: MapChange<V> | Uint8Array): Promise<Updated<V>> {
+  #enqueue(write: MapWrite, change: MapChange<V> | Edit): Promise<Updated<V>> {
     const update = new FoldedUpdate(write, change, this.#updateSteps)
     return this.#order.queues.add(write.key, update, this.#config.limits)
   }

@@ -5,7 +5,7 @@
  * replica assigns the dot, so a write has one dot however often it is retried, and through whichever coordinator. In
  * exchange, writes in flight to a replica that stops end in doubt, and stay so until it returns.
  *
- * The updates of a key all go to its *orderer*, which refuses those that have not read its latest version. A move hands
+ * Most updates take a round instead (updates/way.ts). Beside processes of 0.8.0, those of a key all go to its *orderer*, which refuses those that have not read its latest version. A move hands
  * this task over at the seal:
  *
  * - A replica orders only while its own layout says so. So the old orderer has stopped once it knows of the seal.
@@ -16,11 +16,12 @@
  *   not ask.
  *
  * If the orderer cannot be reached, or its disk stalls, the next replica stands in. An orderly stop, a start and a
- * stall hand the task over (offers/orderer-handover.ts). After a crash or in a partition, two updates can become
+ * stall hand the task over (upgrade/orderer-handover.ts). After a crash or in a partition, two updates can become
  * siblings.
  *
  * An update at a local level must not wait for another zone, so it goes to the first replica in its own. That replica
- * checks the condition as one that stands in does, and a move hands nothing over.
+ * checks the condition as one that stands in does, and a move hands nothing over. The first replica within reach does the same
+ * for an update at a weak level that no round can serve.
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { dependsOnOwnZone } from '../model/quorum/level.ts'

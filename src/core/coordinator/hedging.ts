@@ -53,6 +53,7 @@ export class Hedging {
         return false
       }
     }
+    if (operation.mayWaitItsTurn) return true
     operation.list.replicas.forEach((replica, position) => {
       const isSilent =
         operation.wasAsked(position) && !operation.hasAnswered(position) && !operation.hasFailed(position)
@@ -64,7 +65,8 @@ export class Hedging {
   /** After a hedge: the operation waits at least as long again as it has so far. */
   backOff(operation: Operation, nowMs: number): void {
     const askedAtMs = operation.startedAtMs + operation.waitedMs
-    operation.hedgeAtMs = Math.max(hedgeAtMs(operation, this.#peers, nowMs), 2 * nowMs - askedAtMs)
+    const againAtMs = Math.min(2 * nowMs - askedAtMs, nowMs + operation.hedgeMsMax)
+    operation.hedgeAtMs = Math.max(hedgeAtMs(operation, this.#peers, nowMs), againAtMs)
   }
 
   /**

@@ -9,6 +9,7 @@ import type { DottedRecord, LwwRecord, RegisterRecord, StoredRecord } from '../m
 import { isGone } from '../model/records/tombstone.ts'
 import type { OfferVerdict } from '../protocol/offer-message.ts'
 import { digestOfTwo } from '../base/hash.ts'
+import { ballotOf, isOpen, proposalIn } from '../model/records/proposal.ts'
 import { highestOf } from '../model/records/rank.ts'
 
 interface Copies<Offered = StoredRecord> {
@@ -43,8 +44,13 @@ export function isCovered({ offered, held }: Copies): boolean {
   if (offered.kind === 'register') return hasState({ offered, held })
   if (offered.kind === 'lww') return held?.kind === 'lww' && !isNewer(offered, held)
   if (held?.kind !== 'dotted' || !covers(held.context, offered.context)) return false
+  if (addsProposal({ offered, held })) return false
   const shared = held.siblings.filter((sibling) => hasDot(offered.context, sibling))
   return shared.every((sibling) => offered.siblings.some((other) => isSameDot(sibling, other)))
+}
+
+function addsProposal({ offered: { proposal }, held }: Copies<DottedRecord>): boolean {
+  return proposal !== undefined && isOpen(proposal, contextOf(held)) && ballotOf(proposal) > ballotOf(proposalIn(held))
 }
 
 /** After a forced recovery a higher ballot can carry an earlier state, so the ballot alone proves nothing. */
@@ -68,6 +74,7 @@ export function mayResurrect(
   // A value that the sender has seen is still here, so the key was not collected since.
   const siblings = held?.kind === 'dotted' ? held.siblings : []
   if (siblings.some((sibling) => !isGone(sibling, wallMs) && hasDot(offered.context, sibling))) return false
+  if (addsProposal({ offered, held })) return true
   return offered.siblings.some((sibling) => !isGone(sibling, wallMs) && !hasDot(contextOf(held), sibling))
 }
 

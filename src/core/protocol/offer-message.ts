@@ -114,7 +114,7 @@ export interface SetAsideReport {
   readonly returnedTo: readonly string[]
 }
 
-/** A replica that has started orders the updates of its keys again (offers/orderer-handover.ts). `id` is its run. */
+/** A replica that has started orders the updates of its keys again (upgrade/orderer-handover.ts). `id` is its run. */
 export interface OrdererClaim {
   readonly kind: 'claim'
   readonly id: number

@@ -61,6 +61,8 @@ export const REFUSALS = [
   'unconfirmed',
   /** The update has read the latest version, but the replica has just stalled. The next replica may order it. */
   'abstains',
+  /** The replica takes part in no round of an update, since processes of 0.8.0 send theirs to an orderer. */
+  'orders-updates',
 ] as const
 
 export type RefusalCode = (typeof REFUSALS)[number]

@@ -35,7 +35,8 @@ import { isIn, NO_MEMBERS, only, type MemberSet } from '../model/membership/memb
 import type { AcceptorReport, Announced, Boot } from '../protocol/message.ts'
 import { type Membership, indexOf, nameIn } from '../model/membership/membership.ts'
 import type { RecordWrite, RegisterRecord } from '../model/records/record.ts'
-import { numbersIn, numbersRecord, writeOwn } from '../model/records/own-records.ts'
+import { numbersIn, numbersRecord, OWN_KEYSPACE, writeOwn } from '../model/records/own-records.ts'
+import type { Records } from '../model/records/storage-view.ts'
 import type { ErasedFloor } from '../tombstones/erased-floor.ts'
 import type { Step } from '../protocol/step.ts'
 import { type KeyspaceDefinition, definitionFingerprint } from '../model/options/keyspace-definition.ts'
@@ -87,6 +88,7 @@ export class AcceptorRecovery {
   #inherited = new PartitionSet([])
   /** No ballot with a higher counter was promised here. */
   #bound = 0
+  #forgottenUpTo = 0
 
   constructor(config: AcceptorRecoveryConfig) {
     this.#config = config
@@ -95,7 +97,7 @@ export class AcceptorRecovery {
   /** Loads one of the replica's own records at start. Returns false if it is about something else. */
   load({ key, record }: RecordWrite): boolean {
     if (record.kind !== 'lww') return false
-    if (key === BOUND_KEY) this.#bound = record.at
+    if (key === BOUND_KEY) this.#bound = this.#forgottenUpTo = record.at
     else if (key === INHERITED_KEY) {
       this.#inheritedFloor = floorAt(record.at)
       this.#inherited = new PartitionSet(numbersIn(record))
@@ -175,6 +177,31 @@ export class AcceptorRecovery {
   /** The highest counter that can be promised without a call of `promise`. */
   get bound(): number {
     return this.#bound
+  }
+
+  /** The bound, unless it still waits for the disk; else 0. */
+  flushedBoundIn(records: Records): number {
+    records.read(OWN_KEYSPACE, BOUND_KEY)
+    return records.touchedStaged === true ? 0 : this.#bound
+  }
+
+  /**
+   * No promise for an update that this acceptor has forgotten has a higher counter (replica/update-acceptor.ts). These are the promises of
+   * its earlier runs and incarnations, and of the earlier acceptors of its keys.
+   */
+  get forgottenUpTo(): number {
+    return Math.max(this.#forgottenUpTo, this.#ballotFloor.counter, this.#inheritedFloor.counter)
+  }
+
+  /**
+   * A peer has answered while this replica recovers its records. The peers from which it does so intersect every write quorum, so one of
+   * them has given each promise that an update has relied on. So the replica serves rounds of updates as soon as it serves reads.
+   */
+  recoversFrom({ bound }: AcceptorReport, step: Step): void {
+    this.#forgottenUpTo = Math.max(this.#forgottenUpTo, bound)
+    if (bound <= this.#bound) return
+    this.#bound = bound
+    this.#raiseBound(step)
   }
 
   /** Called before a promise is stored. */

@@ -36,6 +36,7 @@ export class KeyRequestCounts {
     if (kind === 'read' || kind === 'read-register') this.add(message.keyspace, message.key, false)
     else if (kind === 'write' || kind === 'assign' || kind === 'accept' || kind === 'amend')
       this.add(message.keyspace, message.key, true)
+    else if (kind === 'accept-update' && message.proposal !== undefined) this.add(message.keyspace, message.key, true)
     else if (kind === 'read-keys') for (const key of message.keys) this.add(message.keyspace, key, false)
   }
 

@@ -159,6 +159,16 @@ export abstract class Operation {
     return 0
   }
 
+  /** The longest pause between two hedges. */
+  get hedgeMsMax(): number {
+    return Infinity
+  }
+
+  /** Whether replicas can hold their answers back, so that a late one does not make them slow. */
+  get mayWaitItsTurn(): boolean {
+    return false
+  }
+
   /** Whether its round trips are samples for predictions. */
   get isSampled(): boolean {
     return false

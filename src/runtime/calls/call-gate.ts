@@ -25,6 +25,7 @@ import type { Telemetry } from '../telemetry/telemetry.ts'
 import type { WriteBacklog, DeferredWrites, WaitingWrites } from './write-backlog.ts'
 
 import { interrupting, type Engine, type Ticket } from '../engine.ts'
+import type { Bid } from '../../core/requests/update-round.ts'
 
 export type { Ticket } from '../engine.ts'
 
@@ -188,6 +189,11 @@ export class CallGate {
     if (!this.#engine.isUninterrupted) this.#backlog.startAll()
     // Closing the store has closed all of them.
     if (!this.#engine.isStopped) this.#engine.feed(({ seats }, now, step) => seats.close(campaign, now, step))
+  }
+
+  /** @internal An update has ended without a commit, so the next one can have its key. */
+  withdraw(target: Pick<GetCall, 'keyspace' | 'key'>, bid: Bid): void {
+    if (!this.#engine.isStopped) this.#engine.feed(({ updates }, now, step) => updates.withdraw(target, bid, now, step))
   }
 
   /** Begins to listen to changes; news go to the ticket. Throws as `seats` does. */

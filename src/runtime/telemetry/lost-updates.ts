@@ -32,7 +32,7 @@ export class LostUpdates {
     this.#warnedAtMs.set(keyspace, nowMs)
     this.#warn(
       `map ${keyspace} has lost an update to a concurrent write (${count} so far in this process). ` +
-        "If its updates have to add up, give it resolve, make it a set or a counter, or use mode: 'cp'",
+        'If its updates have to add up, make them at a strict level, give it resolve, or make it a set or a counter',
     )
   }
 }

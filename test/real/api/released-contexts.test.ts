@@ -40,7 +40,7 @@ async function kept(): Promise<readonly string[]> {
 
 const KINDS: Readonly<Record<string, MapOptions<number> | undefined>> = {
   adopted: undefined,
-  lww: { conflicts: 'lww' },
+  lww: { conflicts: 'lww', level: 'one' },
   cp: { mode: 'cp' },
   led: { mode: 'cp', leader: true },
 }

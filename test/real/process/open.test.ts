@@ -158,7 +158,7 @@ describe('alone', () => {
   })
 })
 
-test.for<MapOptions<number>>([{}, { conflicts: 'lww' }, { mode: 'cp' }, { mode: 'cp', leader: true }])(
+test.for<MapOptions<number>>([{}, { conflicts: 'lww', level: 'one' }, { mode: 'cp' }, { mode: 'cp', leader: true }])(
   'the process with the replica is told to stop: calls of the others with %j go on, and none fails',
   async (options) => {
     const dataDir = newFolder()

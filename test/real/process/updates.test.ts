@@ -58,7 +58,7 @@ class Shop {
   }
 
   async start(id: (typeof IDS)[number], library: string): Promise<void> {
-    const { [id]: _, ...peers } = this.#urls
+    const { [id]: _, ...peers } = this.urls
     const options = { id, peers, listen: { port: this.#ports[IDS.indexOf(id)] }, dataDir: path.join(this.#folder, id) }
     const args = ['--input-type=module', '-e', SHOPPER, pathToFileURL(library).href, JSON.stringify(options)]
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
@@ -77,7 +77,7 @@ class Shop {
 
   async result(): Promise<Report & { readonly missing: readonly number[]; readonly twice: number }> {
     await Promise.all(IDS.map((id) => this.rest(id)))
-    const client = await connect({ replicas: this.#urls })
+    const client = await connect({ replicas: this.urls })
     onTestFinished(() => client.close())
     const keys = Array.from({ length: CARTS }, (_, at) => `cart-${at}`)
     const items = [...(await client.map<number[]>('carts').getMany(keys, { level: 'all' })).values()].flat()
@@ -89,7 +89,7 @@ class Shop {
     return { acknowledged, failures, missing, twice: items.length - kept.size }
   }
 
-  get #urls(): Record<string, string> {
+  get urls(): Record<string, string> {
     return Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${this.#ports[at]}`]))
   }
 }
@@ -127,4 +127,28 @@ test('a rolling upgrade from the previous release: no update fails, and every it
   const { acknowledged, missing, twice, failures } = await shop.result()
   expect([missing, twice, failures]).toEqual([[], 0, []])
   expect(acknowledged.length).toBeGreaterThan(CARTS)
+})
+
+test('a client of the previous release: loses no update while it stays connected, and is refused once it has left', async () => {
+  const shop = new Shop(await freePorts(IDS.length))
+  const previous = await unpacked(PREVIOUS)
+  await Promise.all(IDS.map((id) => shop.start(id, path.join(previous.main, '../../index.js'))))
+  const client = await previous.connect({ replicas: shop.urls })
+  for (const id of IDS) {
+    const child = await shop.rest(id)
+    child.send('drain')
+    await once(child, 'exit')
+    await shop.start(id, compiledFile('index.js'))
+  }
+  await sleep(2_000)
+  const items = Array.from({ length: 300 }, (_, at) => -1 - at)
+  for (const item of items) await client.map<number[]>('carts').update('cart-0', (cart = []) => [...cart, item])
+  await client.close()
+  await sleep(2_000)
+  const late = await previous.connect({ replicas: shop.urls })
+  onTestFinished(() => late.close())
+  await expect(late.map('carts').update('cart-0', () => [])).rejects.toThrow(/upgrade this process/)
+  expect(await late.map<number[]>('carts').get('cart-0')).toEqual(expect.arrayContaining(items))
+  const { missing, twice, failures } = await shop.result()
+  expect([missing, twice, failures]).toEqual([[], 0, []])
 })

@@ -41,10 +41,15 @@ async function expectHolds(check: (simulation: Simulation) => Promise<boolean>, 
 }
 
 describe('the guide', () => {
-  const MENDS = [", { mode: 'cp' }", '.then(start)', ', { ttlMs: 1_800_000 }']
+  const FLAWS = [
+    [".map('seats')", ".map('seats', { r: 1, w: 1 })"],
+    ['.then(start)', ''],
+    [', { ttlMs: 1_800_000 }', ''],
+  ] as const
 
-  test.for([...programsOn('guide/testing.md').entries()])('test %$ fails without its mend', async ([at, code]) => {
-    const run = compiled(changed(code, MENDS[at] as string, ''))
+  test.for([...programsOn('guide/testing.md').entries()])('test %$ fails with its flaw', async ([at, code]) => {
+    const [from, to] = FLAWS[at] ?? assert.fail('the guide has a test without a flaw')
+    const run = compiled(changed(code, from, to))
     const names = { assert, createServer, sleep, explore, test: (_: string, body: () => unknown) => body() }
     await expect(run(names)).rejects.toMatchObject(FAILED_ASSERTION)
   })
@@ -93,7 +98,7 @@ describe('the recipes, in three processes at once', () => {
       changed(changed(account, /^await accounts.set.*/m, ''), /^await Promise[^]*/m, 'await withdraw(60)'),
     )
     return expectHolds(async (simulation) => {
-      await simulation.nodes[0].map('accounts', CP).set('alice', 100)
+      await simulation.nodes[0].map('accounts').set('alice', 100)
       const { length } = await everywhere(simulation, (store) => run({ store }))
       assert.ok(length <= 1)
       return length === 1

@@ -164,7 +164,11 @@ class Drawing {
     const way = random.pick(['map', 'map', 'map', 'many', 'keyv', 'unstorage'] as const)
     if (at < 3 && (map === 'registers' || map === 'led')) return { kind: random.pick(['take', 'set-new']), map }
     if (at < 8) return { kind: random.pick(['set', 'set', 'get', 'get', 'delete']), map, way }
-    if (at < 12) return { kind: random.pick(['update', 'slow-update']), map }
+    if (at < 12) {
+      const kind = random.pick(['update', 'slow-update'] as const)
+      // A last-writer-wins map refuses a strict update.
+      return map === 'latest' ? { kind: 'set', map, way } : { kind, map }
+    }
     if (at < 13) return { kind: random.pick(['set-brief', 'scan', 'clear']), map }
     return { kind: random.pick(this.#features.includes('drop') ? [...this.#features, 'note'] : this.#features) }
   }

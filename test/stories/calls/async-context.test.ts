@@ -20,7 +20,7 @@ const who = (): string => user.getStore() ?? 'nobody'
 
 const KINDS: Readonly<Record<string, MapOptions<string>>> = {
   ap: {},
-  lww: { conflicts: 'lww' },
+  lww: { conflicts: 'lww', level: 'one' },
   cp: { mode: 'cp' },
   led: { mode: 'cp', leader: true },
 }

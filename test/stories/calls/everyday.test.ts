@@ -22,7 +22,7 @@ function callsOn(store: Store, options: (typeof MODES)[number]): readonly Call[]
     ['get', 'k', () => map.get('k')],
     ['has', 'k', () => map.has('k')],
     ['details', 'k', () => map.details('k')],
-    ['update', 'k', () => map.update('k', () => 2)],
+    ['update', 'k', () => map.update('k', () => 2, 'conflicts' in options ? { read: 'one', write: 'quorum' } : {})],
     ['delete', 'k', () => map.delete('k')],
     ['setMany', 'k', () => map.setMany({ k: 1, l: 2 })],
     ['clear', undefined, () => map.clear()],
@@ -147,14 +147,17 @@ test.for(CP)('%o: of three at once, one sets an absent key, and one takes it', a
   expect(await maps[1]?.setIfAbsent('k', 2)).toBe(true)
 })
 
-test('an AP map: refuses both, and changes nothing', async () => {
-  await using cluster = await startLocalCluster()
-  const map = cluster.store.map('carts')
-  await map.set('k', 1)
-  for (const call of [() => map.setIfAbsent('new', 2), () => map.getAndDelete('k')])
-    expect((await failureOf(call)).code).toBe('QUORATE_INVALID_OPTION')
-  expect([...(await map.getMany(['k', 'new']))]).toEqual([['k', 1]])
-})
+test.for([{ conflicts: 'lww' }, { level: 'one' }, { r: 1, w: 1 }] as const)(
+  'an AP map with %j: refuses both, and changes nothing',
+  async (options) => {
+    await using cluster = await startLocalCluster()
+    const map = cluster.store.map('carts', options)
+    await map.set('k', 1, { level: 'all' })
+    for (const call of [() => map.setIfAbsent('new', 2), () => map.getAndDelete('k')])
+      expect((await failureOf(call)).code).toBe('QUORATE_INVALID_OPTION')
+    expect([...(await map.getMany(['k', 'new']))]).toEqual([['k', 1]])
+  },
+)
 
 describe('a lock', () => {
   test.for(['seat:1a', '*', 'a\n\0b', '🙂'.repeat(200)])(

@@ -104,7 +104,7 @@ describe.for([{ mode: 'ap' }, { mode: 'ap', conflicts: 'lww' }, { mode: 'cp' }] 
           map.get('k997'),
           map.setMany(again.toReversed()),
           map.delete('k999'),
-          map.update('k998', (value = 0) => value + 10),
+          map.update('k998', (value = 0) => value + 10, 'conflicts' in kind ? { level: 'one' } : {}),
           map.set('k700', 3),
         ])
         const last = await Promise.all(['k700', 'k899', 'k998', 'k999'].map((key) => map.get(key)))

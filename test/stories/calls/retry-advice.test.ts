@@ -42,7 +42,6 @@ function rowsOf(name: keyof typeof MAPS): readonly Row[] {
     ['set', plain, (at) => map(at).set(at.key, 1, at.how), value],
     ['set that keeps the expiry', plain, (at) => map(at).set(at.key, 1, { ...at.how, ttlMs: 'keep' }), value],
     ['delete', plain, (at) => map(at).delete(at.key, at.how), gone(value), fill],
-    ['update', isCp ? 'same-operation' : 'no', (at) => map(at).update(at.key, plus, at.how), value],
     ['setMany', 'safe', (at) => map(at).setMany({ [at.key]: 1, [`${at.key}2`]: 1 }), value],
     ['clear', 'safe', (at) => map(at).clear({ prefix: at.key }), gone(value), fill],
     [
@@ -53,6 +52,8 @@ function rowsOf(name: keyof typeof MAPS): readonly Row[] {
     ],
     ['update of a keyspace', 'same-operation', (at) => keyspace(at).update(at.key, plus, at.how), value],
   ]
+  if (name !== 'lww')
+    rows.push(['update', isCp ? 'same-operation' : 'no', (at) => map(at).update(at.key, plus, at.how), value])
   if (name !== 'ap')
     rows.push([
       'delete of a keyspace',
@@ -61,6 +62,11 @@ function rowsOf(name: keyof typeof MAPS): readonly Row[] {
       gone(value),
       fill,
     ])
+  if (name === 'ap')
+    rows.push(
+      ['setIfAbsent', 'no', async (at) => expect(await map(at).setIfAbsent(at.key, 1)).toBe(true), value],
+      ['getAndDelete', 'no', (at) => map(at).getAndDelete(at.key), gone(value), fill],
+    )
   if (isCp)
     rows.push(
       [

@@ -21,7 +21,6 @@ test.for([undefined, { level: 'stale' }, { ttlMs: 9_000 }, { maxStaleMs: 100 }, 
         (await page.keyspace('seats').scan().next()).done,
       ]).toEqual([false, true])
       await expect(seats.get('1a', { level: 'qourum' })).rejects.toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
-      await expect(seats.setIfAbsent('1a', 'bob')).rejects.toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
       await shop.map('seats', { mode: 'cp' }).set('1a', 'alice')
       await sleep(100)
       expect(await seats.get('1a')).toBe('alice')

@@ -211,44 +211,45 @@ describe('asynchronous functions on a CP key', () => {
     ))
 })
 
-describe.for<[string, MapOptions<number>]>([...MODES, ['lww', { conflicts: 'lww' }], ['w < r', { r: 3, w: 1 }]])(
-  'the writes of one process, %s',
-  ([, options]) => {
-    const append =
-      (digit: number) =>
-      (n: number | undefined): number => {
-        if (n === undefined) throw new Error('the key is absent')
-        return 10 * n + digit
+describe.for<[string, MapOptions<number>]>([
+  ...MODES,
+  ['lww', { conflicts: 'lww', r: 1, w: 1 }],
+  ['w < r', { r: 3, w: 1 }],
+])('the writes of one process, %s', ([, options]) => {
+  const append =
+    (digit: number) =>
+    (n: number | undefined): number => {
+      if (n === undefined) throw new Error('the key is absent')
+      return 10 * n + digit
+    }
+
+  test('take effect in the order of the calls', () =>
+    withMap(options, async (map) => {
+      for (const two of [append(2), async (n: number | undefined) => append(2)(n)]) {
+        for (const first of [() => map.update('new', () => 1), () => map.set('new', 1)]) {
+          const ends = await Promise.all([
+            first(),
+            map.update('new', two),
+            map.update('new', append(3)),
+            map.delete('new'),
+          ])
+          expect([ends[1], ends[2], await map.get('new')]).toEqual([12, 123, undefined])
+        }
       }
+    }))
 
-    test('take effect in the order of the calls', () =>
-      withMap(options, async (map) => {
-        for (const two of [append(2), async (n: number | undefined) => append(2)(n)]) {
-          for (const first of [() => map.update('new', () => 1), () => map.set('new', 1)]) {
-            const ends = await Promise.all([
-              first(),
-              map.update('new', two),
-              map.update('new', append(3)),
-              map.delete('new'),
-            ])
-            expect([ends[1], ends[2], await map.get('new')]).toEqual([12, 123, undefined])
-          }
-        }
-      }))
-
-    test('do not wait for a function that makes them, or fail behind one that hangs', () =>
-      withMap(options, async (map) => {
-        const writing = async (n = 0): Promise<number> => {
-          if (n === 0) await sleep(1).then(() => map.set('k', 5))
-          return n + 1
-        }
-        await map.update('k', writing, { timeoutMs: 500 })
-        const hung = endOf(map.update('k', () => new Promise<number>(() => {}), { timeoutMs: 500 }))
-        await map.set('k', 9, { timeoutMs: 200 })
-        expect([await hung, await map.get('k')]).toEqual(['QUORATE_TIMEOUT none', 9])
-      }))
-  },
-)
+  test('do not wait for a function that makes them, or fail behind one that hangs', () =>
+    withMap(options, async (map) => {
+      const writing = async (n = 0): Promise<number> => {
+        if (n === 0) await sleep(1).then(() => map.set('k', 5))
+        return n + 1
+      }
+      await map.update('k', writing, { timeoutMs: 500 })
+      const hung = endOf(map.update('k', () => new Promise<number>(() => {}), { timeoutMs: 500 }))
+      await map.set('k', 9, { timeoutMs: 200 })
+      expect([await hung, await map.get('k')]).toEqual(['QUORATE_TIMEOUT none', 9])
+    }))
+})
 
 test('a set whose read ends before that of an earlier one: stays', () =>
   withMap(
@@ -264,7 +265,7 @@ describe('folded updates', () => {
   test.for(['siblings', 'lww'] as const)(
     '%s, a session for each: share rounds, and each session has seen its write',
     (conflicts) =>
-      withMap({ conflicts }, async (map, { stores }) => {
+      withMap({ conflicts, ...(conflicts === 'lww' && { level: 'one' }) }, async (map, { stores }) => {
         const sessions = upTo(40).map(() => (stores.at(-1) as Store).session())
         for (const before of [0, 40]) {
           const tokens = new Set(sessions.map(({ token }) => token))
@@ -470,7 +471,7 @@ describe('the timeout of a keyspace', () => {
     ['an AP map', (store) => ofMap(store.map('m'))],
     ['an AP map at one', (store) => ofMap(store.map('m', { level: 'one' }))],
     ['w < r', (store) => ofMap(store.map('m', { read: 3, write: 1 }))],
-    ['lww', (store) => ofMap(store.map('m', { conflicts: 'lww' }))],
+    ['lww', (store) => ofMap(store.map('m', { conflicts: 'lww', level: 'one' }))],
     ['a CP map', (store) => ofCpMap(store.map('m', CP))],
     [
       'a leader',

@@ -109,19 +109,23 @@ describe('a process stalls for three seconds', () => {
       expect(await missing(rack, { tea: await tea, jam })).toEqual([])
     }))
 
-  test.for(['a', 'b'])('updates of %s that it has accepted: fail in doubt if others have overtaken them', (caller) =>
-    inThree(async (rack) => {
-      rack.machine('a').disk.flushMs = 100
-      if (caller === 'a') await sleep(11_000)
-      const adding = add(rack, caller, 'tea')
-      await sleep(50)
-      void stall(rack, 'a', 3_000)
-      const jam = await sleep(2_500).then(() => add(rack, 'c', 'jam'))
-      const tea = await adding
-      expect(await missing(rack, { tea, jam })).toEqual([])
-      expect(jam.filter(Boolean)).toEqual([])
-      expect(tea.find(Boolean)).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown', retry: 'no' })
-    }),
+  test.for(['a', 'b'])(
+    'updates of %s that it has accepted: count once, although others have overtaken them',
+    (caller) =>
+      inThree(async (rack) => {
+        rack.machine('a').disk.flushMs = 100
+        if (caller === 'a') await sleep(11_000)
+        const adding = add(rack, caller, 'tea')
+        await sleep(50)
+        void stall(rack, 'a', 3_000)
+        const jam = await sleep(2_500).then(() => add(rack, 'c', 'jam'))
+        const tea = await adding
+        expect(await missing(rack, { tea, jam })).toEqual([])
+        expect(jam.filter(Boolean)).toEqual([])
+        expect(tea.filter(Boolean)).toEqual([])
+        const carts = await onCarts(rack, 'c', (map) => map.getMany(KEYS))
+        expect([...carts.values()].filter((cart) => cart.filter((item) => item === 'tea').length !== 1)).toEqual([])
+      }),
   )
 
   test.for([
@@ -140,16 +144,12 @@ describe('a process stalls for three seconds', () => {
     }),
   )
 
-  test('an update with a short timeout: fails without an effect, and names the replica', () =>
+  test('an update with a short timeout: does not wait for it', () =>
     inThree(async (rack) => {
       void stall(rack, 'a', 3_000)
       const hurried = (key: string): Promise<End> =>
         endOf(onCarts(rack, 'b', (carts) => carts.update(key, () => [], { timeoutMs: 400 })))
-      const errors = (await Promise.all(KEYS.map(hurried))).filter(Boolean)
-      expect(new Set(errors.map((error) => `${error?.code} ${error?.outcome}`))).toEqual(
-        new Set(['QUORATE_TIMEOUT none']),
-      )
-      expect(errors[0]?.message).toContain('the coordinating replica (a) did not respond')
+      expect((await Promise.all(KEYS.map(hurried))).filter(Boolean)).toEqual([])
     }))
 })
 
@@ -177,11 +177,11 @@ test.for([
   }),
 )
 
-test('a member goes silent: later updates wait until it is given up, and none fails', () =>
+test('a member goes silent: no update waits for it', () =>
   inThree(async (rack) => {
     rack.cutOff('a')
     await sleep(20)
-    expect(await slowestOf(rack, { count: 100, everyMs: 30 })).toBeLessThan(2_100)
+    expect(await slowestOf(rack, { count: 100, everyMs: 30 })).toBeLessThan(200)
   }))
 
 test('two members are killed: updates at one go on at once, also when they return', () =>
@@ -219,8 +219,7 @@ test('an update at one, whose own replica has restarted and waits for distant on
       mostRuns = Math.max(mostRuns, runs)
     }
     for (let round = 0; round < 20; round++) await Promise.all([...KEYS.slice(0, 6).map(update), sleep(100)])
-    expect(mostRuns).toBeGreaterThan(10)
-    expect(mostRuns).toBeLessThan(300)
+    expect(mostRuns).toBe(1)
   }))
 
 describe("a process's own disk takes 300 ms for a flush", () => {
@@ -235,6 +234,9 @@ describe("a process's own disk takes 300 ms for a flush", () => {
     ['all', 300, 700],
   ] as const)('a set at %s: takes %i to %i ms', ([level, leastMs, mostMs]) =>
     inThree(async (rack) => {
+      // The first write of a replica reserves its dots on disk.
+      await onCarts(rack, 'a', (carts) => carts.set('first', []))
+      await sleep(100)
       rack.machine('a').disk.flushMs = 300
       const ms = await timeOf(onCarts(rack, 'a', (carts) => carts.set('new', [], { level })))
       expect(ms).toBeGreaterThanOrEqual(leastMs)
@@ -311,7 +313,7 @@ describe('the report of lost updates', () => {
         await onCarts(rack, 'c', row[1])
         await onCarts(rack, 'c', row[1])
         expect(rack.node('c').health().lostUpdates).toEqual({ carts: KEYS.length })
-        expect(linesOf(rack)).toEqual([expect.stringMatching(/map carts .* resolve.* set or a counter.* mode: 'cp'/)])
+        expect(linesOf(rack)).toEqual([expect.stringMatching(/map carts .* strict level.* resolve.* set or a counter/)])
       }),
   )
 

@@ -221,7 +221,7 @@ test('a replica restarts while one caller cannot reach it: the updates of that c
     expect(await keysIn(rack.node('c'), 'carts')).toEqual(KEYS)
   }))
 
-test.for<MapOptions<number>>([{}, { conflicts: 'lww' }, { mode: 'cp' }])(
+test.for<MapOptions<number>>([{}, { conflicts: 'lww', level: 'one' }, { mode: 'cp' }])(
   'an update that keeps the expiry, %j, and runs while the value expires: does not make it endless',
   (options) =>
     inRack({}, async (rack) => {

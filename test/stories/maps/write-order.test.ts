@@ -30,70 +30,72 @@ function withStore(program: (store: Store) => Promise<void>): Promise<void> {
   return inCrowd({}, ({ stores }) => program(stores[0] as Store))
 }
 
-describe.for<MapOptions<number>>([{ mode: 'ap' }, { conflicts: 'lww' }, { mode: 'cp' }, { mode: 'cp', leader: true }])(
-  'a map with %o',
-  (options) => {
-    test.for(['new, same', 'session, same', 'new, open', 'bare, open', 'open, new', 'open, new, open'])(
-      'any writes through the handles %s: keep their order',
-      (handles) =>
-        withStore(async (store) => {
-          const open = store.map('m', options)
-          let timeoutMs = 5_000
-          for (const first of WRITES) {
-            for (const later of WRITES) {
-              await open.set('k', 9)
-              // Other options need an opening of their own.
-              const same = store.map('m', { ...options, timeoutMs: ++timeoutMs })
-              const maps = { open, same, new: same, session: same.with(store.session()), bare: store.map<number>('m') }
-              let expected: number | undefined = 9
-              const written = handles.split(', ').map((handle, at) => {
-                const [, [call, after]] = at === 0 ? first : later
-                expected = after(expected, at + 1)
-                return call(maps[handle as keyof typeof maps], at + 1)
-              })
-              await Promise.all(written)
-              expect.soft(await open.get('k'), `${first[0]}, then ${later[0]}`).toBe(expected)
-            }
-          }
-        }),
-    )
-
-    test('a write whose handle opens while an earlier function runs: waits for that update', () =>
-      inCrowd({ clients: 1, latency: { minMs: 5, maxMs: 5 } }, async ({ stores }) => {
-        const client = stores.at(-1) as Store
-        const open = client.map('m', options)
-        await open.set('k', 9)
-        const updated = open.update('k', async (before) => sleep(200, appended(before, 1)))
-        await sleep(4)
-        await Promise.all([updated, client.map('m').set('k', 2)])
-        expect([await updated, await open.get('k')]).toEqual([91, 2])
-      }))
-
-    test('a set, a large setMany and a scan while it opens: keep their order', () =>
-      withStore(async (store) => {
-        const map = store.map('m', options)
-        const written = [map.set('k', 1), map.setMany([...LARGE, ['k', 2]])]
-        const keys: string[] = []
-        for await (const key of map.keys()) keys.push(key)
-        await Promise.all(written)
-        expect([keys.length, await map.get('k')]).toEqual([LARGE.length + 1, 2])
-      }))
-
-    test('a write that is aborted while it waits: is not sent, and lets no later one overtake', () =>
+describe.for<MapOptions<number>>([
+  { mode: 'ap' },
+  { conflicts: 'lww', r: 1, w: 1 },
+  { mode: 'cp' },
+  { mode: 'cp', leader: true },
+])('a map with %o', (options) => {
+  test.for(['new, same', 'session, same', 'new, open', 'bare, open', 'open, new', 'open, new, open'])(
+    'any writes through the handles %s: keep their order',
+    (handles) =>
       withStore(async (store) => {
         const open = store.map('m', options)
-        await open.set('k', 9)
-        const stop = new AbortController()
-        const first = store.map('m').set('k', 1)
-        const aborted = open.set('k', 2, { signal: stop.signal })
-        const last = open.update('k', (before) => appended(before, 3))
-        stop.abort()
-        await expect(aborted).rejects.toMatchObject({ code: 'QUORATE_ABORTED', outcome: 'none' })
-        await first
-        expect(await last).toBe(13)
-      }))
-  },
-)
+        let timeoutMs = 5_000
+        for (const first of WRITES) {
+          for (const later of WRITES) {
+            await open.set('k', 9)
+            // Other options need an opening of their own.
+            const same = store.map('m', { ...options, timeoutMs: ++timeoutMs })
+            const maps = { open, same, new: same, session: same.with(store.session()), bare: store.map<number>('m') }
+            let expected: number | undefined = 9
+            const written = handles.split(', ').map((handle, at) => {
+              const [, [call, after]] = at === 0 ? first : later
+              expected = after(expected, at + 1)
+              return call(maps[handle as keyof typeof maps], at + 1)
+            })
+            await Promise.all(written)
+            expect.soft(await open.get('k'), `${first[0]}, then ${later[0]}`).toBe(expected)
+          }
+        }
+      }),
+  )
+
+  test('a write whose handle opens while an earlier function runs: waits for that update', () =>
+    inCrowd({ clients: 1, latency: { minMs: 5, maxMs: 5 } }, async ({ stores }) => {
+      const client = stores.at(-1) as Store
+      const open = client.map('m', options)
+      await open.set('k', 9)
+      const updated = open.update('k', async (before) => sleep(200, appended(before, 1)))
+      await sleep(4)
+      await Promise.all([updated, client.map('m').set('k', 2)])
+      expect([await updated, await open.get('k')]).toEqual([91, 2])
+    }))
+
+  test('a set, a large setMany and a scan while it opens: keep their order', () =>
+    withStore(async (store) => {
+      const map = store.map('m', options)
+      const written = [map.set('k', 1), map.setMany([...LARGE, ['k', 2]])]
+      const keys: string[] = []
+      for await (const key of map.keys()) keys.push(key)
+      await Promise.all(written)
+      expect([keys.length, await map.get('k')]).toEqual([LARGE.length + 1, 2])
+    }))
+
+  test('a write that is aborted while it waits: is not sent, and lets no later one overtake', () =>
+    withStore(async (store) => {
+      const open = store.map('m', options)
+      await open.set('k', 9)
+      const stop = new AbortController()
+      const first = store.map('m').set('k', 1)
+      const aborted = open.set('k', 2, { signal: stop.signal })
+      const last = open.update('k', (before) => appended(before, 3))
+      stop.abort()
+      await expect(aborted).rejects.toMatchObject({ code: 'QUORATE_ABORTED', outcome: 'none' })
+      await first
+      expect(await last).toBe(13)
+    }))
+})
 
 test('a write that waits for another handle: has the value and the options of its call', () =>
   withStore(async (store) => {

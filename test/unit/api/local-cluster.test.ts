@@ -121,7 +121,10 @@ describe('faults', () => {
           if (waitMs > 0) await sleep(waitMs)
           const before = performance.now()
           const unused = own.node(id).map(`unused-${id}`, options)
-          const calls = [...maps, unused].flatMap((seats) => [seats.set('1a', 'bob'), seats.update('1a', () => 'bob')])
+          const calls = [...maps, unused].flatMap((seats) => [
+            seats.set('1a', 'bob'),
+            'conflicts' in options ? seats.get('1a') : seats.update('1a', () => 'bob'),
+          ])
           const locked = own.node(id).withLock('seats', () => {})
           const codes = await Promise.all(
             [...calls, locked].map((call) => call.catch(({ code }: { code: string }) => code)),
@@ -130,7 +133,7 @@ describe('faults', () => {
           expect(performance.now() - before).toBeLessThan(100)
         }
         own.heal()
-        for (const seats of maps) expect(await seats.update('1a', () => 'carol')).toBe('carol')
+        for (const seats of maps) expect((await seats.set('1a', 'carol')).strict).toBe(true)
       }
     },
   )

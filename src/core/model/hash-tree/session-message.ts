@@ -164,7 +164,9 @@ function totalOf<Of>(list: readonly Of[], size: (of: Of) => number, first: numbe
 
 /** The size of a record with its keyspace and key. */
 export function recordSizeBytes({ key, record }: RecordWrite): number {
-  return 8 + 2 + utf8Bytes(key) + stateSizeBytes(record)
+  const proposal = record.kind === 'dotted' ? record.proposal : undefined
+  const proposalBytes = proposal === undefined ? 0 : 1 + 8 + 8 + stateSizeBytes(proposal.record)
+  return 8 + 2 + utf8Bytes(key) + proposalBytes + stateSizeBytes(record)
 }
 
 function valueSizeBytes(value: Uint8Array | null): number {

@@ -64,6 +64,8 @@ export interface Handles {
 export interface CallerParts extends Handles {
   readonly log: Log
   readonly isCp: boolean
+  /** Such a map refuses a strict `update`, so its callers get and then set. */
+  readonly isLww: boolean
   readonly valueBytes: number
 }
 
@@ -149,7 +151,7 @@ export class Caller {
   }
 
   #update(key: string): Promise<void> {
-    const { map, log, isCp, valueBytes } = this.#parts
+    const { map, log, isCp, isLww, valueBytes } = this.#parts
     const { line, name } = this.#invokeWrite(key)
     let attempts = 0
     const change = (before: string | undefined): string => {
@@ -158,7 +160,8 @@ export class Caller {
       Object.assign(line, isCp ? { f: 'cas', value: [saw[0] ?? null, name] } : { saw })
       return name.padEnd(valueBytes)
     }
-    return this.#ended(line, map.update(key, change), () => line.value)
+    const written = isLww ? map.get(key).then((before) => map.set(key, change(before))) : map.update(key, change)
+    return this.#ended<unknown>(line, written, () => line.value)
   }
 
   /** The history gets a read of each key in the range, also of those that the scan did not find. */

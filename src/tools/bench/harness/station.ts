@@ -48,7 +48,14 @@ export function localStation(store: Store): Station {
     const repairsBefore = repairs()
     return {
       isStrict: receipt.strict,
-      newCaller: () => new Caller({ ...handles, log, isCp: options['mode'] === 'cp', valueBytes }),
+      newCaller: () =>
+        new Caller({
+          ...handles,
+          log,
+          isCp: options['mode'] === 'cp',
+          isLww: options['conflicts'] === 'lww',
+          valueBytes,
+        }),
       finish: async () => void (log.counts.readRepairs += repairs() - repairsBefore),
     }
   }

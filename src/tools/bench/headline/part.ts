@@ -122,7 +122,7 @@ export function headlineSection(results: readonly HeadlineResult[]): Section {
             'A question mark stands for a percentile that has too few calls of the rarer kind.',
           ]),
       'Fast writes skip a read that would precede them (`readFirst: false`). So a write can lose to an earlier one from a process whose clock is ahead, and reads would then be stale. That is why their row does not say "never".',
-      'Only CP rules out that two conflicting updates both succeed.',
+      'Two conflicting updates can both succeed only where R + W is at most N.',
       'The last two columns show the worst choice of replica. In a fleet with discovery, fast reads fail on the minority side too, unless they name the level `one`.',
     ],
     bars: barsOf(title, results),

@@ -114,7 +114,8 @@ export function pricesOf(result: CellResult): string {
     survives.write < 1 && 'one replica that is down can stop writes',
     options['conflicts'] === 'lww' && 'of concurrent writes only one is kept',
     'leader' in options && 'calls wait for an election when the leader fails',
-    options['mode'] === 'cp' ? 'a minority refuses all writes' : 'during a failure, an update can be lost',
+    options['mode'] === 'cp' && 'a minority refuses all writes',
+    options['mode'] !== 'cp' && !alwaysFresh && 'during a failure, an update can be lost',
   ]
   return prices.filter(Boolean).join('; ')
 }

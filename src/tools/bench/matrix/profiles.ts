@@ -107,15 +107,18 @@ export function legOf(kind: WireMessage['kind']): 'w' | 'a' | 'r' | 's' {
     case 'assign-many':
     case 'accept':
     case 'amend':
+    case 'accept-update':
     case 'prepare':
       return 'w'
     case 'written':
     case 'assigned':
     case 'accepted':
+    case 'update-accepted':
     case 'promised':
       return 'a'
     case 'read-answer':
     case 'read-answers':
+    case 'update-promised':
     case 'scan-page':
     case 'live-page':
     case 'keys-read':

@@ -67,7 +67,16 @@ const RESTART_MS = 100
 const REOPEN_MS = { least: 100, more: 300 }
 
 /** Requests that change a replica's records. */
-const CHANGING: ReadonlySet<string> = new Set(['write', 'assign', 'vote', 'prepare', 'accept', 'amend', 'submit'])
+const CHANGING: ReadonlySet<string> = new Set([
+  'write',
+  'assign',
+  'accept-update',
+  'vote',
+  'prepare',
+  'accept',
+  'amend',
+  'submit',
+])
 
 export class Host implements Receiver {
   readonly config: HostConfig

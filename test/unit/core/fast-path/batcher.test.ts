@@ -1,6 +1,7 @@
 /** In batches and as operations, the same calls have the same results and send the same requests. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { ordererOf } from '../../../../src/core/ap/coordinating-replica.ts'
 import { BATCH_IDS } from '../../../../src/core/protocol/request-ids.ts'
 import { NO_BALLOT } from '../../../../src/core/base/ballot.ts'
 import { QuorateError } from '../../../../src/core/base/errors.ts'
@@ -208,10 +209,7 @@ class Bench extends HostedCoordinator {
     const keyspace = kind === 'assign' ? this.#siblings : kind === 'register-get' ? this.#registers : this.#values
     const about = { tag, keyspace, key: `k${tag}`, timeoutMs, level }
     const value = Uint8Array.of(tag)
-    const orderer =
-      replaces === 'current'
-        ? this.coordinator.ordererOf(keyspace, { key: about.key, level: undefined, readLevel: undefined }).orderer
-        : undefined
+    const orderer = replaces === 'current' ? ordererOf(keyspace.listOf(about.key)) : undefined
     const put = { ...about, kind: 'put', value, replaces, orderer, mustRankHighest: replaces === 'current' } as const
     const looked = { ...about, kind: 'register-get', stale: false } as const
     const asked = kind === 'get' ? { ...about, kind } : kind === 'register-get' ? looked : put

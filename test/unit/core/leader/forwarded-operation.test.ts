@@ -1,5 +1,6 @@
 /** An update of a keyspace with a leader, in the process that made it: which value it returns, and when it is in doubt. */
 import { expect, test } from 'vitest'
+import { UpdateBallots } from '../../../../src/core/model/paxos/update-ballots.ts'
 import { ForwardedOperation, type LeaderSearch } from '../../../../src/core/leader/forwarded-operation.ts'
 import { OwnChanges } from '../../../../src/core/leader/own-changes.ts'
 import { UpdateChains } from '../../../../src/core/leader/update-chains.ts'
@@ -53,7 +54,11 @@ function updateOf(change = addOne, isRetry = false): Update {
     isRetry,
   } as const
   const operation = new ForwardedOperation(plan, NO_SEARCH)
-  const turn = new Turn({ peers: host.coordinator.peers, clock: new WriteClock(resolveCore({})) })
+  const turn = new Turn({
+    ballots: new UpdateBallots(),
+    peers: host.coordinator.peers,
+    clock: new WriteClock(resolveCore({})),
+  })
   const step = new Step()
   const to = plan.list.replicas[TO] as number
   return {

@@ -1,6 +1,7 @@
 /** The leader of a keyspace with one acceptor: its rounds, the order of calls, retries, and keys that have to make room. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { UpdateBallots } from '../../../../src/core/model/paxos/update-ballots.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import { Peers } from '../../../../src/core/peers/peers.ts'
 import type { Seat } from '../../../../src/core/elections/campaigns.ts'
@@ -120,7 +121,10 @@ class Bench {
   }
 
   #turn(proposal: Proposal, take: (turn: Turn) => void): void {
-    const [turn, step] = [new Turn({ peers: this.#peers, clock: new WriteClock(options) }), new Step()]
+    const [turn, step] = [
+      new Turn({ ballots: new UpdateBallots(), peers: this.#peers, clock: new WriteClock(options) }),
+      new Step(),
+    ]
     turn.start(proposal, NOW, step)
     take(turn)
     for (const request of step.messages) this.#requests.push({ proposal, request: request as Prepare | Accept })

@@ -1,6 +1,9 @@
 /**
  * Messages to draw examples with: everything that machines may send, contexts and records in canonical form.
  */
+import { deltaOf } from '../../../../src/core/model/records/dotted-record.ts'
+import { ballotOf, updateActorOf } from '../../../../src/core/model/records/proposal.ts'
+import { UPDATE_STAGES } from '../../../../src/core/protocol/update-message.ts'
 import type { Sampled, TrafficSample, Unwatched } from '../../../../src/core/protocol/sample-message.ts'
 import { STAGES } from '../../../../src/runtime/upgrade/member-transitions.ts'
 import type { OlderAnswer } from '../../../../src/runtime/upgrade/older-links.ts'
@@ -34,6 +37,7 @@ import type {
   RegisterState,
   Sibling,
   StoredRecord,
+  UpdateProposal,
 } from '../../../../src/core/model/records/record.ts'
 import { REFUSALS } from '../../../../src/core/protocol/refusal.ts'
 import type { PositionRange } from '../../../../src/core/model/hash-tree/hash-tree.ts'
@@ -153,8 +157,18 @@ export const anyKept: fc.Arbitrary<StoredRecord> = fc.oneof(
   fc.tuple(register, ballot).map(([record, promised]) => ({ ...record, promised })),
 )
 
+const updateBallot = fc.integer({ min: 1, max: 2 ** 30 })
+const proposal: fc.Arbitrary<UpdateProposal> = fc
+  .tuple(version, updateBallot, whole, whole)
+  .map(([proposed, counter, cluster, readOp]) => {
+    const dot = { actor: updateActorOf([cluster]), counter }
+    const context = { vector: [dot.actor, counter], cloud: [] }
+    return { record: deltaOf({ ...proposed, context }, dot), base: counter - 1, readOp }
+  })
+const withProposal = fc.tuple(dotted, proposal).map(([record, open]) => ({ ...record, proposal: open }))
+
 /** As they travel. */
-export const anyRecord: fc.Arbitrary<StoredRecord> = fc.oneof(lww, dotted, register)
+export const anyRecord: fc.Arbitrary<StoredRecord> = fc.oneof(lww, dotted, register, withProposal)
 
 const definitionName = fc.stringMatching(/^[A-Za-z0-9][A-Za-z0-9_.-]{0,8}$/)
 const definition: fc.Arbitrary<KeyspaceDefinition> = fc.record({
@@ -488,6 +502,35 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
   { arbitrary: anyQuestion, weight: 4 },
   { arbitrary: anyElectionRequest, weight: 5 },
   fc.record({ kind: kind('announce'), id: whole, ...bootCounter, known: whole, recoveryEpoch: whole }),
+  fc.record({
+    kind: kind('prepare-update'),
+    ...head,
+    keyspace: whole,
+    key,
+    bidder: whole,
+    recoveryEpochs,
+    ballot: updateBallot,
+    ticket: updateBallot,
+    holdMs: fc.nat(),
+    digest: fc.boolean(),
+    lineageAbove: opt(whole),
+  }),
+  fc
+    .record({
+      kind: kind('accept-update'),
+      ...head,
+      keyspace: whole,
+      key,
+      bidder: whole,
+      recoveryEpochs,
+      stage: fc.constantFrom(...UPDATE_STAGES),
+      layoutNumber: whole,
+      asOf: whole,
+      ifCurrent: fc.boolean(),
+      proposal,
+    })
+    .map((message) => ({ ...message, ballot: ballotOf(message.proposal) })),
+  fc.record({ kind: kind('withdraw-update'), ...head, keyspace: whole, key, bidder: whole }),
   fc.record({ kind: kind('prepare'), ...head, keyspace: whole, key, recoveryEpochs, ballot }),
   fc.record({ kind: kind('accept'), ...head, keyspace: whole, key, recoveryEpochs, ballot, state }),
   fc.record({
@@ -656,6 +699,18 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
   fc.record({ kind: kind('written'), ...head, beside: anyContext }),
   fc.record({ kind: kind('promised'), ...head, accepted: ballot, state }),
   fc.record({ kind: kind('accepted'), ...head }),
+  fc.record({
+    kind: kind('update-promised'),
+    ...head,
+    digest: whole,
+    record: opt(anyRecord),
+    proposal: opt(proposal),
+    lineage: opt(fc.record({ links: fc.tuple(whole, whole, whole, whole), completeMs: whole })),
+    collectedUpTo: whole,
+    lastTicket: whole,
+  }),
+  fc.record({ kind: kind('update-accepted'), ...head, isCommitted: fc.boolean() }),
+  fc.record({ kind: kind('update-declined'), ...head, promised: whole, recoveryEpochs }),
   fc.record({ kind: kind('preempted'), ...head, promised: ballot }),
   fc.record({ kind: kind('outdated'), ...head, recoveryEpochs }),
   fc.record({ kind: kind('read-register-ok'), ...head, promised: ballot, accepted: ballot, state: opt(state) }),

@@ -23,7 +23,7 @@ import { SEARCH } from '../../../support/effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 95
+const KINDS = 101
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
@@ -32,6 +32,9 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'promised',
   'accepted',
   'preempted',
+  'update-promised',
+  'update-accepted',
+  'update-declined',
   'read-register-ok',
   'scan-page',
   'live-page',

@@ -141,7 +141,8 @@ export function flawOf(message: WireMessage, limits: MessageLimits): string | un
     expect(message.key !== '', 'the key is empty')
   }
   if ('record' in message) record(message.record)
-  for (const name of ['ballot', 'promised', 'accepted'] as const) {
+  // The ballot of an update is one number.
+  for (const name of message.kind.includes('update') ? [] : (['ballot', 'promised', 'accepted'] as const)) {
     const ballot = (message as { readonly [Name in typeof name]?: Ballot })[name]
     if (ballot !== undefined) record({ kind: 'register', promised: ballot, accepted: ballot, state: UNWRITTEN })
   }

@@ -35,9 +35,9 @@ async function countUnderLock(simulation: Simulation, fence: 'none' | 'write' | 
 }
 
 export const BUGS: Readonly<Record<string, Service>> = {
-  'a claim by an AP update': async (simulation, isMended) => {
+  'a claim by a weak update': async (simulation, isMended) => {
     const claims = await everywhere(simulation, async (node) => {
-      const seats = node.map<string>('seats', isMended ? CP : {})
+      const seats = node.map<string>('seats', isMended ? {} : { r: 1, w: 1 })
       return (await seats.update('1a', (owner) => owner ?? node.id)) === node.id
     })
     assert.ok(claims.filter(Boolean).length <= 1)
@@ -120,7 +120,7 @@ export const BUGS: Readonly<Record<string, Service>> = {
   },
 
   'a lost lww write': async (simulation, isMended) => {
-    const carts = (node: SimulatedNode) => node.map<string[]>('carts', isMended ? CP : { conflicts: 'lww' })
+    const carts = (node: SimulatedNode) => node.map<string[]>('carts', isMended ? {} : { conflicts: 'lww', r: 1, w: 1 })
     const added = await everywhere(simulation, async (node) => {
       await sleep(500 * Math.random())
       await carts(node).update('alice', (items = []) => [...items, node.id])
