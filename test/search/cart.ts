@@ -4,7 +4,6 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { append } from '../../src/core/base/append.ts'
-import type { Store } from '../../src/index.ts'
 import type { Caller } from './site.ts'
 import type { Teller, Told } from './teller.ts'
 
@@ -47,12 +46,10 @@ export function lostAmong(updates: readonly CartUpdate[], last: number | undefin
   })
 }
 
-/** The updates of some carts, and the times at which a store has reported a loss among them. */
+/** The updates of some carts. */
 class Carts {
   readonly #teller: Teller
   readonly #updates = new Map<string, CartUpdate[]>()
-  readonly #counts = new WeakMap<Store, number>()
-  #reportedAtMs = -Infinity
 
   constructor(teller: Teller) {
     this.#teller = teller
@@ -65,7 +62,6 @@ class Carts {
     const number = (this.#updates.get(key) as CartUpdate[]).length - 1
     const change = (parent: number | undefined): number => {
       update.parent = parent
-      this.#noteReports(caller.store)
       return number
     }
     const how = isStrict ? {} : { level: 'one' }
@@ -76,32 +72,20 @@ class Carts {
 
   async judge(): Promise<void> {
     for (const [key, updates] of this.#updates) {
-      const read = (store: Store): Promise<number | undefined> =>
-        store
-          .map<number>('carts')
-          .get(key)
-          .finally(() => this.#noteReports(store))
-      const last = await this.#teller.call(`carts.get(${key})`, read)
+      const last = await this.#teller.call(`carts.get(${key})`, (store) => store.map<number>('carts').get(key))
       for (const lost of last.isOk ? lostAmong(updates, last.value) : []) this.#judge(key, updates, lost)
     }
-  }
-
-  /** It is called directly after each read, since a process takes its counts with it when it ends. */
-  #noteReports(store: Store): void {
-    const count = store.health().lostUpdates?.['carts'] ?? 0
-    if (count > (this.#counts.get(store) ?? 0)) this.#reportedAtMs = this.#teller.nowMs
-    this.#counts.set(store, count)
   }
 
   #judge(key: string, updates: readonly CartUpdate[], { number, hasRival }: LostUpdate): void {
     const teller = this.#teller
     const { site } = teller.stage
-    const { beganAtMs: fromMs, endedAtMs: toMs } = updates[number] as CartUpdate
-    const what = `the update of ${key} at ${(fromMs / 1_000).toFixed(3)} s was acknowledged, and does not count`
+    const { beganAtMs } = updates[number] as CartUpdate
+    const what = `the update of ${key} at ${(beganAtMs / 1_000).toFixed(3)} s was acknowledged, and does not count`
     const erased = `${what}: only weak or later updates have taken its place`
-    if (!hasRival) teller.report('seen/erased', erased, site.hasWrongClocks && 'clock')
-    else if (!site.mayHaveTwoOrderers({ fromMs, toMs })) teller.report('seen/lost', what)
-    else teller.report('seen/unreported', `${what}. No store says so`, this.#reportedAtMs >= fromMs && 'concurrent')
+    if (hasRival) teller.report('seen/lost', what)
+    else
+      teller.report('seen/erased', erased, site.hasWrongClocks && updates.some(({ isStrict }) => !isStrict) && 'clock')
   }
 }
 

@@ -4,6 +4,7 @@ import { NAMED_SETS, ZONE_SETS } from './levels.ts'
 import { programOf } from './programs/draw.ts'
 import type { Event as TurnEvent, Plan as PlatformPlan } from './platform/plan.ts'
 import {
+  isDefaultMap,
   BREAKS,
   DELETES,
   EVENTS,
@@ -550,9 +551,9 @@ function callsOf(
       ...(hasLarge && isWrite && dice.oneIn(10) && { bytes: 60_000 }),
     }
   }
-  // All processes write at once: to one CP key, or to keys of their own at the level that a partition still serves.
+  // All processes write at once: to one key, or to keys of their own at the level that a partition still serves.
   const rivalOf = (map: string, by: number): Call =>
-    maps[map]?.mode === 'cp'
+    maps[map]?.mode === 'cp' || (isDefaultMap(maps[map] as MapPlan) && by % 2 === 1)
       ? { kind: 'update', by, map, keys: [`${map}-busy`] }
       : { kind: 'set', by, map, keys: [fresh(map)], level: 'one' }
   const names = Object.keys(maps)

@@ -11,8 +11,8 @@ export const EXCEPTIONS = {
     'The run destroyed all disks or rolled half of them back, or an operator gave members up. A new history begins at the next rest.',
   blind:
     'A process without data, to which DNS shows no process with data, starts a cluster with a history of its own. No write may be erased.',
-  concurrent:
-    'A crash, a broken link or a stalled disk lets two strict updates read the same value, and the store has reported the loss.',
+  reread:
+    'A get can read a set that a fault has left unfinished. That set takes effect again, and so does not have one place among the reads.',
   missed:
     'An update ranks below a delete that it has missed, which takes a level that is not strict in one of the two.',
   harmed:

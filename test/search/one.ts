@@ -1,4 +1,4 @@
-/** The law One: a cluster never becomes two. CP keys are linearizable over all processes, and a lock has one holder. */
+/** The law One: a cluster never becomes two. CP keys and the strict calls on default maps are linearizable over all processes, and a lock has one holder. */
 import { checkLinearizable, type RegisterLine } from '../../src/tools/check/index.ts'
 import { textOf, type Finding, type Operation, type Tenure } from './history.ts'
 
@@ -48,7 +48,18 @@ export function historyFrom(operations: readonly Operation[], fromMs: number): r
   ]
 }
 
-/** Judges the calls on one CP key up to an instant. */
+/** The calls on a key of a default map that have to be linearizable. `undefined` if a write has a weak level. */
+export function strictCallsOf(calls: readonly Operation[]): readonly Operation[] | undefined {
+  const isStrict = ({ level }: Operation): boolean => level === undefined || level === 'quorum' || level === 'all'
+  if (calls.some((one) => one.value !== undefined && !isStrict(one))) return undefined
+  // A scan repairs nothing, so a later call can miss what it has found.
+  const judged = calls.filter(
+    (one) => one.value !== undefined || (isStrict(one) && one.isUnsure !== true && one.kind !== 'scan'),
+  )
+  return judged.map((one) => (one.shown === undefined ? one : { ...one, seen: one.shown }))
+}
+
+/** Judges the calls on one key up to an instant. */
 export function judgeRegister(operations: readonly Operation[], untilMs: number): Finding | undefined {
   const lines = operations.flatMap((one, at) => linesOf(one, at, untilMs)).toSorted((a, b) => a.time - b.time)
   const {

@@ -13,8 +13,8 @@ import { KeyLaw, strengthOf, type Evidence } from './kept.ts'
 import { kindsOf, type Span } from './kinds.ts'
 import { EXPRESSIONS } from './levels.ts'
 import { Load } from './load.ts'
-import { historyFrom, judgeLock, judgeRegister } from './one.ts'
-import { isAmong, ORDERLY, STARTS, SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
+import { historyFrom, judgeLock, judgeRegister, strictCallsOf } from './one.ts'
+import { isDefaultMap, isAmong, ORDERLY, STARTS, SURGES, wordsOf, type MapPlan, type Step } from './plan.ts'
 import { runEarlierFleet } from './strays.ts'
 import { tell } from './stories.ts'
 import type { Caller, Period, Site } from './site.ts'
@@ -165,7 +165,7 @@ export class Run {
       const { kind, at: _at, atMs: _atMs, ...details } = step
       const named = ['rollout', 'scale', 'all snapshots', 'no DNS', ...SURGES].includes(kind) ? undefined : pod
       site.pods.note(named, `* ${kind} ${wordsOf(details)}`)
-      const period = { fromMs, toMs: Infinity, isStall: kind === 'pause' }
+      const period = { fromMs, toMs: Infinity }
       if (!isAmong(ORDERLY, kind) || step.flaw !== undefined) site.disturbances.push(period)
       await play(site, step, pod)
       period.toMs = site.pods.nowMs
@@ -533,7 +533,9 @@ export class Run {
     for (const operation of operations) append(byKey, operation.key, operation)
     for (const calls of byKey.values()) {
       this.#judgeReads(calls)
-      if (plan.maps[(calls[0] as Operation).map]?.mode === 'cp') this.#judgeRegister(calls)
+      const map = plan.maps[(calls[0] as Operation).map] as MapPlan
+      const judged = map.mode === 'cp' ? calls : isDefaultMap(map) ? strictCallsOf(calls) : undefined
+      if (judged !== undefined) this.#judgeRegister(calls, judged, map)
     }
     for (const { fromMs, toMs, cluster } of this.#histories) {
       const isWithin = (one: Tenure): boolean =>
@@ -567,8 +569,8 @@ export class Run {
     return [...clusters].flatMap((cluster) => periods.map((period) => ({ ...period, cluster })))
   }
 
-  /** Takes the calls on one CP key. Its history also ends where the run destroys a value, or rolls a delete back. */
-  #judgeRegister(calls: readonly Operation[]): void {
+  /** Takes the calls on one key. Its history also ends where the run destroys a value, or rolls a delete back. */
+  #judgeRegister(all: readonly Operation[], calls: readonly Operation[], { mode }: MapPlan): void {
     const site = this.#site
     const destroyedAtMs = (one: Operation): number => {
       const {
@@ -576,16 +578,28 @@ export class Run {
         outvotedAtMs = Infinity,
         isRolledBack = false,
       } = site.ledger.fates.get(one) ?? {}
+      if (mode === 'ap') return Math.min(atMs, outvotedAtMs)
       return one.value !== null ? atMs : isRolledBack ? Math.max(atMs, outvotedAtMs) : Infinity
     }
     let judged = 0
     for (const { fromMs, toMs, cluster } of this.#histories) {
       const own = calls.filter((one) => one.cluster === cluster)
-      const untilMs = Math.min(toMs, ...own.map(destroyedAtMs).filter((atMs) => atMs >= fromMs))
-      const finding = judgeRegister(historyFrom(own, fromMs), untilMs)
-      if (finding !== undefined) site.report(finding)
+      const ends = all.filter((one) => one.cluster === cluster).map(destroyedAtMs)
+      const untilMs = Math.min(toMs, ...ends.filter((atMs) => atMs >= fromMs))
+      const history = historyFrom(own, fromMs)
+      const finding = judgeRegister(history, untilMs)
+      if (finding !== undefined && mode === 'ap' && this.#isOnlyReread(history, untilMs)) site.excuse('reread', 1)
+      else if (finding !== undefined) site.report(finding)
       judged += own.filter(({ beganAtMs }) => beganAtMs >= fromMs && beganAtMs < untilMs).length
     }
     site.excuse(site.amnesias.length > 0 ? 'amnesia' : 'destroyed', calls.length - judged)
+  }
+
+  /** Whether the writes alone have an order, and a fault has met a set or a delete among them. */
+  #isOnlyReread(history: readonly Operation[], untilMs: number): boolean {
+    const writes = history.filter(({ value }) => value !== undefined)
+    const isMet = ({ kind, beganAtMs: fromMs, endedAtMs: toMs }: Operation): boolean =>
+      kind !== 'update' && this.#site.isDisturbed({ fromMs, toMs })
+    return writes.some(isMet) && judgeRegister(writes, untilMs) === undefined
   }
 }
