@@ -7,7 +7,7 @@ import type { Now, Step } from '../protocol/step.ts'
 import type { GetCall } from '../requests/coordinator-calls.ts'
 import type { Operation } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
-import { PrepareOperation, roundTripTo } from '../updates/prepare.ts'
+import { PREPARE_PATIENCE_MS, PrepareOperation, roundTripTo } from '../updates/prepare.ts'
 import { preparePlanOf } from '../updates/proposer.ts'
 import type { Bid, UpdateRound } from '../requests/update-round.ts'
 import { Batch, deadlineOf, timesOf, type BatchAnswer, type Pending } from './batch.ts'
@@ -59,7 +59,7 @@ export class PrepareBatch extends Batch<PendingPrepare> {
         step.send(to, round.prepare(head, roundTripMs))
       })
     })
-    this.asked(this.calls, 0, now, step)
+    this.asked(this.calls, PREPARE_PATIENCE_MS, now, step)
   }
 
   override take(
@@ -97,9 +97,10 @@ export class PrepareBatch extends Batch<PendingPrepare> {
     const plan = preparePlanOf(pending.call as GetCall, round.bid, timesOf(pending), route.list)
     const prepare = new PrepareOperation(plan, round)
     prepare.asked = route.asked
-    for (let position = 0; answered >> position !== 0; position++) {
+    for (let position = 0; route.asked >> position !== 0; position++) {
       const bit = 1 << position
       if (answered & bit) prepare.keep(position, { digest, record: senders & bit ? record : undefined })
+      else if (route.asked & bit) prepare.sentAtMs[position] = this.sentAtMs
     }
     return prepare
   }

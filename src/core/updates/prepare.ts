@@ -16,8 +16,11 @@ import type { Turn } from '../requests/turn.ts'
 import { isStrictUpdate } from './round-quorum.ts'
 import { PREEMPTED, PREPARING, type UpdateRound } from '../requests/update-round.ts'
 
-/** An update at a weak level looks this often whether it can still have its round. */
-const WEAK_HEDGE_MS_MAX = 100
+/**
+ * All replicas are asked at once, so a hedge can only repeat requests, and waits at least this long. An update at a weak level looks
+ * this often whether it can still have its round.
+ */
+export const PREPARE_PATIENCE_MS = 100
 
 export class PrepareOperation extends Get {
   readonly #round: UpdateRound
@@ -47,8 +50,12 @@ export class PrepareOperation extends Get {
     else this.outOfReach('too few replicas can be reached', turn)
   }
 
+  override get hedgeMsMin(): number {
+    return this.round === PREPARING ? PREPARE_PATIENCE_MS : 0
+  }
+
   override get hedgeMsMax(): number {
-    return this.#isWeak ? WEAK_HEDGE_MS_MAX : super.hedgeMsMax
+    return this.#isWeak ? PREPARE_PATIENCE_MS : super.hedgeMsMax
   }
 
   override get mayWaitItsTurn(): boolean {

@@ -141,6 +141,14 @@ describe('setIfAbsent and getAndDelete in a default map', () => {
       expect([...results, await on(rack, 'b', (map) => map.get('k'))]).toEqual([true, false, 1, undefined, true, 4, 4])
     }))
 
+  test('a caller that has lost: reads the winner, also with a bound', () =>
+    inThree(async (rack) => {
+      const read = (): Promise<unknown> => on(rack, 'a', (map) => map.get('k', { maxStaleMs: 60_000 }))
+      expect(await read()).toBeUndefined()
+      await on(rack, 'b', (map) => map.set('k', 7))
+      expect([await on(rack, 'a', (map) => map.setIfAbsent('k', 1)), await read()]).toEqual([false, 7])
+    }))
+
   test('a key whose value has expired: is absent', () =>
     inThree(async (rack) => {
       expect(await on(rack, 'a', (map) => map.setIfAbsent('k', 1, { ttlMs: 1_000 }))).toBe(true)
