@@ -23,7 +23,7 @@ export interface LostUpdate {
   readonly hasRival: boolean
 }
 
-/** The pause between two updates of a process: as a rule, after a weak one, and while a process starts. */
+/** The pause between two updates of a process: as a rule, after a weak one, and while a process starts or a link is cut. */
 const CALM_MS = 1_200
 const WEAK_MS = 200
 const BUSY_MS = 25
@@ -106,7 +106,16 @@ export async function tellCart(teller: Teller, { hasWeak }: { readonly hasWeak: 
   const open = new Map<string, Promise<unknown>>()
   for (; teller.leftMs > 0; await sleep(BUSY_MS / 2)) {
     const isStarting = site.pods.live.some((pod) => pod.isRunning && teller.nowMs - pod.readySinceMs < START_MS)
-    const isBusy = isStarting && count < BUSY_UPDATES_MAX && site.controller.count > 1
+    // Processes that do not reach each other, and both reach a third, can each have a majority.
+    const running = site.pods.live.filter(({ isRunning }) => isRunning)
+    const isBridged = running.some((one) =>
+      running.some(
+        (other) =>
+          !site.areLinked(one, other) &&
+          running.some((third) => site.areLinked(one, third) && site.areLinked(other, third)),
+      ),
+    )
+    const isBusy = (isStarting || isBridged) && count < BUSY_UPDATES_MAX && site.controller.count > 1
     for (const caller of callers().filter(({ name }) => !open.has(name))) {
       if (!isBusy && teller.nowMs < (dueAtMs.get(caller.name) ?? 0)) continue
       dueAtMs.set(caller.name, teller.nowMs + 2 * CALM_MS * Math.random())

@@ -295,13 +295,14 @@ function streamOf(dice: Dice, maps: Overlapping['maps'], events: readonly Timed[
   return [...hot, ...refills]
 }
 
-/** A run has at most one story of carts. It always has one if nothing in it excuses a lost update. Two stories need a fault at the right moment, and so come more often. */
+/** A run has at most one story of carts. It always has one if it is orderly, has only stalls, or cuts a single link. Two stories need a fault at the right moment, and so come more often. */
 function storiesOf(dice: Dice, events: readonly Timed[]): Step[] {
   const isOrderly = events.every(({ kind }) => isAmong(ORDERLY, kind))
   const onlyStalls = events.every(({ kind }) => kind === 'pause')
+  const cutsOneLink = events.some((event) => event.kind === 'cut' && event.shape === 'one link')
   const cart = isOrderly ? 'cart' : onlyStalls ? 'many carts' : dice.one('cart', 'weak cart', 'weak cart', 'many carts')
   const kinds = STORIES.filter((kind) => {
-    if (kind.includes('cart')) return kind === cart && (isOrderly || onlyStalls || dice.oneIn(2))
+    if (kind.includes('cart')) return kind === cart && (isOrderly || onlyStalls || dice.oneIn(2) || cutsOneLink)
     return kind === 'transfers' || kind === 'alter after deletes' ? !dice.oneIn(4) : dice.oneIn(2)
   })
   return kinds.map((kind) => ({ kind, first: dice.below(9), forMs: endOf(events) + 3_000, atMs: 0 }))
@@ -439,7 +440,7 @@ function durationOf(dice: Dice, kind: Event['kind'], { pods, isTuned }: Setting)
 function eventOf(dice: Dice, kind: Event['kind'], setting: Setting): Event {
   const event = { kind, at: dice.below(setting.pods + 1), forMs: durationOf(dice, kind, setting) }
   if (kind === 'cut')
-    return { ...event, shape: dice.one('pod', 'halves', 'halves', dice.pick(SHAPES), dice.pick(SHAPES)) }
+    return { ...event, shape: dice.one('pod', 'halves', 'one link', dice.pick(SHAPES), dice.pick(SHAPES)) }
   if (isAmong(BREAKS, kind)) return { ...event, shape: dice.one('pod', 'zone', 'one link') }
   if (kind === 'wrong clock') return { ...event, byMs: dice.one(-3_600_000, -30_000, -2_000, 2_000, 30_000) }
   if (kind === 'slow moment' || kind === 'all snapshots') return { ...event, byMs: dice.one(0, 300, 2_000) }
