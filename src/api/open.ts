@@ -39,7 +39,7 @@ export function openNode(options: NodeOptions | FleetOptions): Promise<Node> {
   })
 }
 
-/** As `openNode`. `onWarning` is for a host without a logger. */
+/** @internal As `openNode`. `onWarning` is for a host without a logger. */
 export async function startNode(given: NodeOptions | FleetOptions, onWarning?: JoinPlan['onWarning']): Promise<Node> {
   const start = (options: typeof given): Promise<Node> =>
     usesDiscovery(options) ? joinCluster(options, onWarning) : openNamed(options).then((host) => Node.over(host))
