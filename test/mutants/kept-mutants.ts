@@ -5,6 +5,38 @@ const AGREED = ['stories/maps/agreed-updates.test.ts', 'stories/maps/slow-replic
 
 export const KEPT_MUTANTS: readonly Mutant[] = [
   {
+    name: 'backup-has-no-tail',
+    file: 'core/leader/keyspace-leader.ts',
+    before: 'this.#tails.changed(entry.key, entry.state as RegisterState)',
+    after: '',
+    breaks: 'a backup holds whole transactions',
+    tests: ['stories/backup/ledger.test.ts'],
+  },
+  {
+    name: 'lost-tail-is-not-made-up-for',
+    file: 'api/backup/whole-copies.ts',
+    before: "? this.#doneThrough : ''",
+    after: '? this.#doneThrough : this.#doneThrough',
+    breaks: 'a backup holds whole transactions through a change of leader',
+    tests: ['stories/backup/ledger.test.ts'],
+  },
+  {
+    name: 'collected-key-stays-in-the-backup',
+    file: 'api/backup/whole-copies.ts',
+    before: 'if (this.#losses === 0) return []',
+    after: 'if (this.#losses >= 0) return []',
+    breaks: 'a backup notices a key that was deleted and collected while it had no tail',
+    tests: ['stories/backup/ledger.test.ts'],
+  },
+  {
+    name: 'restore-goes-by-revision-alone',
+    file: 'core/model/paxos/change.ts',
+    before: 'isLower && lastChangeOf(state) <= savedAt',
+    after: 'isLower',
+    breaks: 'a restore undoes no later write',
+    tests: ['unit/core/registers/restore.test.ts'],
+  },
+  {
     name: 'refused-record-counts-as-copied',
     file: 'core/anti-entropy/anti-entropy.ts',
     before: 'refusal = this.#owner.merge(write, now, step) ?? refusal',

@@ -105,6 +105,7 @@ export function requestsAbout({ keyspace, key, group, definition, holder, record
     propose: { kind: 'propose', id: 1, number: 0, ballot: 9, layout, isForced: true },
     survey: { kind: 'survey', id: 1 },
     claim: { kind: 'claim', id: 1 },
+    'make-way': { kind: 'make-way', ...head, keyspace, generation: 1 },
     recall: { kind: 'recall', id: 1, from: 0 },
   }
 }

@@ -10,7 +10,7 @@ import { Line, type Place } from './line.ts'
 import { clearTimeout, performance, setImmediate, setTimeout } from '../../runtime/system/timers.ts'
 
 /** A queue takes this multiple of `inFlightMax`, since its calls cost the replicas nothing while they wait. */
-const QUEUED_PER_IN_FLIGHT = 8
+export const QUEUED_PER_IN_FLIGHT = 8
 /** The share of its timeout that counts as little time. */
 const SHED_SHARE = 1 / 4
 const FUNCTIONS_MS_MIN = 10
@@ -48,7 +48,11 @@ export abstract class QueuedCall<Out = unknown> {
   enter(queue: CallQueue, { waits }: { readonly waits: boolean }): void {
     this.#queue = queue
     this.#place = queue.add(this as QueuedCall)
-    if (!waits) return
+    if (waits) this.beginWaiting()
+  }
+
+  /** Call it in the caller's async context. */
+  beginWaiting(): void {
     this.#context = new CallContext()
     this.watch()
   }

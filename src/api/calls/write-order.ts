@@ -10,7 +10,8 @@ import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { onAbort } from '../../runtime/system/abort-signals.ts'
 import type { DeferredWrites } from '../../runtime/calls/write-backlog.ts'
 import type { Allowance } from './call-options.ts'
-import { abortedWrite, CallQueues } from './call-queues.ts'
+import { abortedWrite, CallQueues, type QueuedCall } from './call-queues.ts'
+import { SharedRounds } from './shared-rounds.ts'
 import { clearTimeout, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
 
 /** The earlier writes for which a call need not wait. */
@@ -52,6 +53,8 @@ export const WAIT_SHARE: number = 1 / 2
 
 export class WriteOrder implements DeferredWrites {
   readonly queues: CallQueues = new CallQueues((key) => this.#advance(key))
+  /** Transactions whose functions run outside a round, and the updates that follow them. */
+  readonly sharing: SharedRounds = new SharedRounds()
   readonly #gate: CallGate
   readonly #waitersMax: number
   /** The recorded writes that are in no queue. */
@@ -79,7 +82,7 @@ export class WriteOrder implements DeferredWrites {
   }
 
   isInFunction(key: string): boolean {
-    return !this.#isEarlierCall && this.queues.some(key, ({ allowance }) => allowance.isInFunction)
+    return !this.#isEarlierCall && (this.queues.some(key, runsFunction) || this.sharing.users.some(key, runsFunction))
   }
 
   /** Begins a write that was called while no function of its keys ran. It waits for one that has started since. */
@@ -182,6 +185,10 @@ export class WriteOrder implements DeferredWrites {
   #startAllOf(key: string, cause: StartCause = 'released'): void {
     for (const { start } of this.#waiting.get(key) ?? []) start(cause)
   }
+}
+
+function runsFunction({ allowance }: Pick<QueuedCall, 'allowance'>): boolean {
+  return allowance.isInFunction
 }
 
 function conflicts({ group, parts }: UnderWay, kind: WriteKind): boolean {

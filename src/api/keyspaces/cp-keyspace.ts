@@ -38,12 +38,14 @@ import {
   type UpdateOptions,
 } from '../calls/call-options.ts'
 import { QUEUED, type WriteKind, type WriteOrder } from '../calls/write-order.ts'
-import { conditionBytesMax } from '../../core/leader/update-chains.ts'
+import { QUEUED_PER_IN_FLIGHT, tooManyWrites } from '../calls/call-queues.ts'
+import { nextTurn } from '../../runtime/system/timers.ts'
 import { ChainedUpdate, type Link } from './chained-update.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { AnswerSizes, checkKeys, distinctKeys, guarded, many, type Many, type ReadyCall } from '../calls/many.ts'
 import {
   ChangeFinisher,
+  LinkFinisher,
   RegisterGet,
   ReadFinisher,
   RegisterError,
@@ -83,6 +85,8 @@ const PLAIN_UPDATE: WriteKind = { joinsQueue: true, group: 'update' }
 const KEEPING_WRITE: WriteKind = { group: 'update' }
 /** A conditional write that reads the expiry time first. All later writes wait for it. */
 const READING_WRITE: WriteKind = { group: 'read' }
+/** A call that shares rounds with transactions. `WriteOrder.sharing` keeps the order among those. */
+const SHARING: WriteKind = { group: 'sharing' }
 const WRITE: WriteKind = {}
 const LEVELS: ReadonlySet<unknown> = new Set(['linearizable', 'stale'])
 
@@ -257,7 +261,7 @@ export class CpKeyspace<V = unknown> {
 
   /** Replaces the value of the keys by the function's result. */
   #compute<T>(update: Update<T>): Promise<Updated<T>> {
-    const kind = update.isAsync ? QUEUED : PLAIN_UPDATE
+    const kind = this.#sharesRounds(update) ? SHARING : update.isAsync ? QUEUED : PLAIN_UPDATE
     this.#config.gate.hastenWrites(this.name, update.key)
     if (!this.#order.mustWait(update.key, kind)) return this.#begin(update)
     return this.#order.wait(update.key, kind, update.allowance, () => this.#begin(update))
@@ -265,7 +269,8 @@ export class CpKeyspace<V = unknown> {
 
   async #begin<T>(update: Update<T>): Promise<Updated<T>> {
     const { key, coding, options, allowance } = update
-    if (this.#config.gate.isCallable && (update.isAsync || this.#isBehindAsync(key))) return this.#chain(update)
+    const isQueued = update.isAsync || this.#isBehindAsync(key) || this.#sharesRounds(update)
+    if (this.#config.gate.isCallable && isQueued) return this.#chain(update)
     // Without a leader the function runs in the round, so that no later write overtakes it.
     const readsFirst = this.#config.opened()?.isLed !== false
     if (readsFirst) this.#order.began(key, PLAIN_UPDATE)
@@ -286,16 +291,27 @@ export class CpKeyspace<V = unknown> {
   #isBehindAsync(key: string): boolean {
     const { queues } = this.#order
     if (!queues.has(key) || this.#order.isInFunction(key)) return false
-    return queues.some(key, (call) => call instanceof ChainedUpdate && call.isAsync)
+    return queues.some(key, hasAsyncFunction)
+  }
+
+  /** With a leader, asynchronous functions share rounds with each other, and with the plain ones that follow on one of their keys. */
+  #sharesRounds<T>({ key, others, isAsync: waits }: Update<T>): boolean {
+    if (waits) return this.#config.opened()?.isLed === true
+    const isBehindAsync = (one: string): boolean =>
+      this.#order.sharing.users.some(one, hasAsyncFunction) && !this.#order.isInFunction(one)
+    return isBehindAsync(key) || others?.some(isBehindAsync) === true
   }
 
   /** @param begun the first run of the function, if a round has made it */
   #chain<T>(update: Update<T>, begun?: AsyncChange): Promise<Updated<T>> {
     const { key, others, coding, change, options, allowance } = update
     const { gate, limits } = this.#config
-    const { queues } = this.#order
+    const { queues, sharing } = this.#order
+    const isSharing = this.#sharesRounds(update)
     const call: ChainedUpdate<T, Updated<T>> = new ChainedUpdate(allowance, {
-      keys: JSON.stringify([key, others]),
+      key,
+      others,
+      valueBytesMax: limits.valueBytesMax,
       isAsync: update.isAsync,
       isRetry: options.operation !== undefined,
       read: async () => {
@@ -308,10 +324,17 @@ export class CpKeyspace<V = unknown> {
       },
       compute: ({ value }) => gate.uninterrupted(() => change(coding.decode(value))),
       linkOf: (value, given) => this.#linkOf(update, value, given),
-      requeue: () => void queues.add(key, call, limits),
+      requeue: () => (isSharing ? call.share(sharing) : void queues.add(key, call, limits)),
     })
-    if (begun !== undefined) call.adopt(begun.replaced, begun.made as Promise<T>, { isFirst: !queues.has(key) })
-    return queues.add(key, call, limits)
+    const isFirst = isSharing ? call.keys.every((one) => sharing.users.countOn(one) === 0) : !queues.has(key)
+    if (begun !== undefined) call.adopt(begun.replaced, begun.made as Promise<T>, { isFirst })
+    if (!isSharing) return queues.add(key, call, limits)
+    const waiting = Math.max(...call.keys.map((one) => sharing.users.countOn(one)))
+    if (waiting >= QUEUED_PER_IN_FLIGHT * limits.inFlightMax)
+      return nextTurn().then(() => Promise.reject(tooManyWrites(waiting)))
+    call.share(sharing)
+    call.beginWaiting()
+    return this.#order.track(key, SHARING, call.promise)
   }
 
   /** Wraps the function for a round, which calls it in the middle of the engine's turn. It must not call the store. */
@@ -500,11 +523,12 @@ export class CpKeyspace<V = unknown> {
     { key, others, coding }: Computed<T>,
     change: RegisterChange,
     options: UpdateOptions,
+    Tag: typeof ChangeFinisher<T> = ChangeFinisher,
   ): Promise<Updated<T>> {
     const { operation, token, ttlMs } = this.#planOf(key, options)
     return whenOpen(this.#config, options, (keyspace, timeoutMs) => {
       const decode = change.kind === 'update' ? coding?.decode : undefined
-      const tag = new ChangeFinisher<T>(decode, (name) => this.#settle(keyspace, key, name))
+      const tag = new Tag(decode, (name) => this.#settle(keyspace, key, name))
       const call = { kind: 'change', tag, timeoutMs, keyspace, key, others, change, operation, token, ttlMs } as const
       return start(this.#config.gate, call, options.signal)
     })
@@ -528,7 +552,7 @@ export class CpKeyspace<V = unknown> {
   /** The write of a function's result, on the condition that the key has the state that the function got. */
   #linkOf<T>(update: Update<T>, value: T, given: Visible): Link<Updated<T>> {
     const { others, coding, options, allowance } = update
-    const { gate, limits } = this.#config
+    const { gate } = this.#config
     const { revision } = given
     const { ttlMs, operation } = options
     const bytes = checked(() => coding.encode(value))
@@ -536,29 +560,24 @@ export class CpKeyspace<V = unknown> {
     const namesExpiry = revision > 0 && others === undefined && (typeof ttlMs !== 'number' || operation === undefined)
     const expires = namesExpiry ? expiryAfter(given, ttlMs, gate.now.wallMs) : undefined
     // A leader cancels an operation whose condition fails. That must not happen to one that the next attempt uses again.
-    // It is needed only for revision 0, which can come back. Other attempts get a turn at the leader instead.
-    const isUpdate = operation !== undefined || revision > 0
+    // It is needed only for revision 0 of one key, which can come back. Other attempts get a turn at the leader instead.
+    const isUpdate = operation !== undefined || revision > 0 || others !== undefined
     const set = { kind: 'set', value: bytes, ifRevision: revision, isUpdate, expires } as const
     const write: Link<Updated<T>>['write'] = async ({ isPredicted }) => {
       const change = isPredicted ? { ...set, ifContent: { value: given.value, expires: given.expires } } : set
       try {
         // A value without an expiry time stays without one, regardless of the keyspace's `ttlMs`.
-        const changed = await this.#change(update, change, {
-          ...options,
-          ...allowance.left,
-          ttlMs: namesExpiry ? Infinity : ttlMs,
-        })
+        const left = { ...options, ...allowance.left, ttlMs: namesExpiry ? Infinity : ttlMs }
+        const changed = await this.#change<T>(update, change, left, LinkFinisher)
         // Another call with the same operation can have applied it meanwhile, to a later value.
         const isForeign = operation !== undefined && revision > 0 && changed.revision !== revision + 1
-        return { ...changed, value: isForeign ? undefined : value }
+        return { out: { ...changed, value: isForeign ? undefined : value } }
       } catch (error) {
-        if (error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED') return undefined
-        throw error
+        if (!(error instanceof QuorateError) || error.code !== 'QUORATE_CONDITION_FAILED') throw error
+        return this.#config.opened()?.isLed === true ? { now: error.current as Visible } : {}
       }
     }
-    // A key without a value does not show its revision, so the next one is unknown.
-    if (revision === 0 || bytes.length > conditionBytesMax(limits.valueBytesMax)) return { write, after: undefined }
-    return { write, after: { value: bytes, revision: revision + 1 + (others?.length ?? 0), expires } }
+    return { write, value: bytes, expires }
   }
 
   #settle(keyspace: Keyspace, key: string, name: string): Promise<Settled> {
@@ -567,6 +586,10 @@ export class CpKeyspace<V = unknown> {
     const call = { kind: 'change', tag: new SettleFinisher(), keyspace, key, change, operation } as const
     return start(this.#config.gate, call, undefined)
   }
+}
+
+function hasAsyncFunction(call: object): boolean {
+  return call instanceof ChainedUpdate && call.isAsync
 }
 
 /** Ends a `take` without a change. */

@@ -196,3 +196,10 @@ export class SettleFinisher extends Finisher<Settled> {
     return { outcome, revision }
   }
 }
+
+/** For the write of a function's result. If its condition fails, the error keeps the current state encoded, for the next run. */
+export class LinkFinisher<V> extends ChangeFinisher<V> {
+  override failure(error: Error): Error {
+    return error instanceof QuorateError && error.code === 'QUORATE_CONDITION_FAILED' ? error : super.failure(error)
+  }
+}

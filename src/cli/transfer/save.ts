@@ -1,6 +1,6 @@
 /** Saves an export or backup atomically: the file replaces an older one only once it is complete and on disk. */
 import { randomBytes } from 'node:crypto'
-import { createWriteStream, rmSync, type Stats } from 'node:fs'
+import { createWriteStream, type Stats } from 'node:fs'
 import { open, realpath, rm, stat } from 'node:fs/promises'
 import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -9,9 +9,7 @@ import { QuorateError } from '../../core/base/errors.ts'
 import { renameFile } from '../../runtime/system/busy-files.ts'
 import { syncHandle } from '../../runtime/system/sync-folder.ts'
 import { keepName } from '../../runtime/system/sync-name.ts'
-
-/** Without a listener for SIGHUP, a command under nohup goes on. */
-const STOPS = ['SIGINT', 'SIGTERM'] as const
+import { removeOnStop } from './leftovers.ts'
 
 /** Compresses it if the name ends with `.gz`. A symbolic link is followed; a pipe or device is written directly. A new file is private. */
 export async function save(source: Readable, file: string): Promise<void> {
@@ -36,11 +34,7 @@ async function replace(
   write: (target: Writable) => Promise<void>,
 ): Promise<void> {
   const part = `${file}.${randomBytes(4).toString('hex')}.part`
-  const abandon = (signal: NodeJS.Signals): void => {
-    rmSync(part, { force: true })
-    process.kill(process.pid, signal)
-  }
-  for (const signal of STOPS) process.once(signal, abandon)
+  const keep = removeOnStop(part)
   try {
     const handle = await open(part, 'wx', 0o600)
     try {
@@ -60,6 +54,6 @@ async function replace(
     await rm(part, { force: true }).catch(() => {})
     throw error
   } finally {
-    for (const signal of STOPS) process.off(signal, abandon)
+    keep()
   }
 }

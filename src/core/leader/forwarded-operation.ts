@@ -33,7 +33,7 @@ import type { Failure, OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Round, Rounds } from '../registers/register-operation.ts'
 import { RegisterWrite, type RegisterWritePlan } from '../registers/register-write.ts'
-import { LEADER_POLL_MS, LEADER_RETRY_MS } from '../registers/retry.ts'
+import { LEADER_POLL_MS, LEADER_RETRY_MS, UPDATE_WAIT_MS_MAX } from '../registers/retry.ts'
 import { LeaderRound } from './leader-round.ts'
 import type { OwnChanges } from './own-changes.ts'
 import { UpdateAttempt } from './update-attempt.ts'
@@ -57,8 +57,6 @@ export interface LeaderSearch extends Rounds {
   readonly chains: UpdateChains
   /** @internal */
   readonly changes: OwnChanges<ForwardedOperation>
-  /** As `Peers.latencyMs`. */
-  latencyMs(replica: number): number
   /** The process to which the operation was sent has answered. */
   answered(operation: ForwardedOperation, result: SubmitResult): void
 }
@@ -139,7 +137,7 @@ export class ForwardedOperation extends RegisterWrite {
   }
 
   override get hedgeMsMin(): number {
-    return LEADER_RETRY_MS + (this.#update?.turnWaitMs ?? 0)
+    return LEADER_RETRY_MS
   }
 
   override outcome(): Outcome {
@@ -171,7 +169,7 @@ export class ForwardedOperation extends RegisterWrite {
     if (answer.kind !== 'submitted' || answer.round !== this.round || this.stage !== 'sent') return
     const { result } = answer
     this.#leaders.answered(this, result)
-    this.leaveChain()
+    this.#update?.leaveChain({ hasLost: result.kind !== 'verdict' || result.verdict.kind !== 'applied' })
     switch (result.kind) {
       case 'verdict':
         return this.#receiveResult(result.verdict, result.by, turn)
@@ -227,11 +225,18 @@ export class ForwardedOperation extends RegisterWrite {
     turn.send(turn.view.usable, { kind: 'open', id: 0, round: 0, name, definition, confirmed: true })
   }
 
-  /** The leader passes a large value on over links that this process cannot see, so that gets most of the timeout. */
+  /**
+   * The leader passes a large value on over links that this process cannot see, so that gets most of the timeout. So does the attempt
+   * of an update, which may wait for the turns of others (key-turns.ts), and as a retry could be chained no more.
+   */
   #mayBeAnswered(turn: Turn): boolean {
-    const isLarge = this.#isAttempt && (this.#value?.length ?? 0) >= VALUE_BYTES
-    const isPassedOn = isLarge && turn.monoMs < this.deadlineMs - this.timeoutMs / 4
-    return (turn.view.usable & (1 << this.#position)) !== 0 && (isPassedOn || turn.isUnderWay(this.#position))
+    const change = this.#change
+    const isOfUpdate = change.kind === 'update' || (change.kind === 'set' && change.isUpdate === true)
+    const mayWait =
+      isOfUpdate && !this.isRelayed && turn.monoMs < (this.sentAtMs[this.#position] ?? 0) + UPDATE_WAIT_MS_MAX
+    const isSlow = this.#isAttempt && (mayWait || (this.#value?.length ?? 0) >= VALUE_BYTES)
+    const hasTime = isSlow && turn.monoMs < this.deadlineMs - this.timeoutMs / 4
+    return (turn.view.usable & (1 << this.#position)) !== 0 && (hasTime || turn.isUnderWay(this.#position))
   }
 
   override get outlastsLostLinks(): boolean {
@@ -273,8 +278,9 @@ export class ForwardedOperation extends RegisterWrite {
     step.send(via, { kind: 'submit', id, round, keyspace, key, generation, serial, op, at, isRetry, token, operation })
   }
 
+  /** The call has ended. Without an answer, its last attempt counts as lost. */
   leaveChain(): void {
-    this.#update?.leaveChain()
+    this.#update?.leaveChain({ hasLost: true })
   }
 
   /** The leader did not apply the last request, and never will. Earlier attempts can still take effect. */
@@ -400,9 +406,8 @@ export class ForwardedOperation extends RegisterWrite {
     const isNew = this.#unanswered === 0 && !this.#wasRetry
     if (isNew && this.#leaders.changes.waitsInLine(this)) return this.#awaitEarlier(update)
     const wasPredicted = update.isPredicted
-    const roundTripMs = this.#leaders.latencyMs(this.list.replicas[this.#position] as number)
     try {
-      const { from, value } = update.compute(read, { isNew, isRelayed: this.isRelayed, roundTripMs })
+      const { from, value } = update.compute(read, { isNew, isRelayed: this.isRelayed })
       // `computed` keeps the values that an attempt in doubt may yet write. A key can return to revision 0, by a delete. The revision
       // of a transaction never recurs, so its earlier values are void.
       if (this.plan.others !== undefined) this.computed?.clear()

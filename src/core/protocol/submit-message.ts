@@ -80,3 +80,12 @@ export interface Submitted {
   readonly round: number
   readonly result: SubmitResult
 }
+
+/** A voter in the home region asks a leader abroad to resign, since it could lead itself. It has no answer. */
+export interface MakeWay {
+  readonly kind: 'make-way'
+  readonly id: number
+  readonly round: number
+  readonly keyspace: number
+  readonly generation: number
+}

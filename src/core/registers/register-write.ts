@@ -23,6 +23,8 @@ export interface RegisterResult {
   /** When the value expires, in Unix milliseconds. */
   readonly expires?: number | undefined
   readonly receipt: Receipt
+  /** True if a restore has left the register as it was. */
+  readonly isKept?: boolean
 }
 
 /**
@@ -125,8 +127,11 @@ export class RegisterWrite extends RegisterOperation {
     const { view } = turn
     switch (verdict.kind) {
       case 'applied':
-      case 'read':
         return turn.end(this.#result(verdict.now, round, view))
+      case 'read': {
+        const result = this.#result(verdict.now, round, view)
+        return turn.end(this.kind === 'restore' ? { ...result, isKept: true } : result)
+      }
       case 'repeated': {
         if (this.#value === 'ambiguous') return this.fail(VALUE_UNKNOWN, turn)
         const { change } = this.#attempt

@@ -25,8 +25,8 @@ export const LEADER_POLL_MS = 20
 /** A leader keeps a busy key for the next attempt of an update for twice the time that the last one took, within these limits. */
 export const UPDATE_TURN_MS_MIN = 20
 export const UPDATE_TURN_MS_MAX = 1_000
-/** The attempt of an update may wait for the turns of others, so it is sent again only after so many further round trips. */
-export const UPDATE_WAIT_ROUND_TRIPS = 8
+/** The attempt of an update may wait for the turns of others, so it is sent again only after this time. */
+export const UPDATE_WAIT_MS_MAX: number = 4 * UPDATE_TURN_MS_MAX
 
 const BACKOFF_MS_MIN = 1
 const BACKOFF_MS_MAX = 1_000

@@ -6,7 +6,7 @@
  */
 import type { ReplaceMessage, ReplaceResponse } from '../../core/reconfiguration/replacement-request.ts'
 import { MEMBERS_MAX } from '../../core/model/membership/member-set.ts'
-import type { Submit } from '../../core/protocol/submit-message.ts'
+import type { MakeWay, Submit } from '../../core/protocol/submit-message.ts'
 import type {
   ClockReading,
   Running,
@@ -249,6 +249,7 @@ function writeWrite(writer: ByteWriter, message: Write): void {
 export type RequestMessage =
   | Request
   | Submit
+  | MakeWay
   | SessionRequest
   | Agree
   | Collect

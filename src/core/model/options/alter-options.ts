@@ -92,13 +92,15 @@ function withChanges(before: KeyspaceDefinition, options: AlterOptions, cluster:
   const wanted = afterDrops(present, 0)
   if (leader === true) {
     if (allowed.every((field) => others[field as keyof typeof others] === undefined)) return wanted
-    throw invalid(`keyspace ${name} has a leader, and keeps its options: ${COPY}`)
+    throw invalid(`keyspace ${name} has a leader, and keeps its options: ${RECREATE}`)
   }
   if (mode === 'cp') return withPhases(wanted, options, cluster)
   return withFlag({ ...wanted, ...quorumsOf(present, options, cluster) }, 'sloppy', options.sloppy)
 }
 
 const COPY = 'create another keyspace with the new ones, and copy the keys with quorate export and quorate import'
+const RECREATE =
+  'for others, such as a home region, stop its writers, save it with quorate backup, drop it, create it with the new options, and run quorate restore'
 
 function checkUnchanged(present: KeyspaceDefinition, field: string, value: unknown, allowed: readonly string[]): void {
   const { name, mode } = present

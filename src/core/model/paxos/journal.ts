@@ -27,6 +27,15 @@ export interface JournalEntry {
 
 type Head = readonly [ballot: readonly [number, number, number], keys: readonly (readonly [string, ...number[]])[]]
 
+/** What an entry stores of a change beside its value, at most. JSON can take six characters for each one of a key. */
+const CHANGE_BYTES = 160
+const KEY_FACTOR = 6
+
+/** The most bytes that one change takes in an entry. */
+export function journaledBytes(key: string, value: Uint8Array | null): number {
+  return CHANGE_BYTES + KEY_FACTOR * key.length + (value?.length ?? 0)
+}
+
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 

@@ -78,6 +78,14 @@ export function newestOf({ operations, forgottenAt }: RegisterState): number {
   return newest
 }
 
+/** The latest start time of the listed operations that were applied; 0 without any, as after a restore. */
+export function lastChangeOf({ operations }: RegisterState): number {
+  let last = 0
+  for (let i = 0; i < operations.length; i += 3)
+    if (operations[i + 2] !== 0) last = Math.max(last, operations[i + 1] as number)
+  return last
+}
+
 /** Whether an operation that is not in the list may have been dropped from it. */
 export function mayBeForgotten({ forgottenAt }: RegisterState, at: number): boolean {
   return at <= forgottenAt

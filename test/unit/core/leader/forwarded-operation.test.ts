@@ -15,7 +15,6 @@ import { matching } from '../matching.ts'
 const NO_SEARCH: LeaderSearch = {
   chains: new UpdateChains(1_024),
   changes: new OwnChanges(),
-  latencyMs: () => 0,
   enqueue: () => {},
   left: () => true,
   answered: () => {},

@@ -6,7 +6,7 @@ test.for([
   [
     'receiver',
     'coordinator',
-    'accepted assigned collections-known dropped enumerated keys-read led live-page opened outdated pong preempted promised read-answer read-answers read-register-ok refused revised scan-page stuck submit submitted update-accepted update-declined update-promised voter-response watched written',
+    'accepted assigned collections-known dropped enumerated keys-read led live-page make-way opened outdated pong preempted promised read-answer read-answers read-register-ok refused revised scan-page stuck submit submitted update-accepted update-declined update-promised voter-response watched written',
   ],
   [
     'receiver',

@@ -26,12 +26,19 @@ const restored = (state: RegisterState, change = BACKUP): RegisterState => {
 
 const written = withChange({ ...UNWRITTEN, revision: 5 }, NEW, { op: 1, at: 50 })
 const behind = withChange({ ...UNWRITTEN, token: 9 }, NEW, { op: 1, at: 50 })
+const rewritten = withChange(UNWRITTEN, NEW, { op: 1, at: 101 })
 const read = proposedBy(erasedState(30, 40), { proposer: 8, counter: 1, step: 0 })
 
 test.each<readonly [string, RegisterState, RestoreChange, Partial<RegisterState>]>([
   ['never written: has value, revision and token', UNWRITTEN, BACKUP, { value: OLD, revision: 5, token: 7 }],
   ['never written: a delete keeps its revision', UNWRITTEN, DELETED, { value: null, revision: 5, token: 7 }],
   ['lower revision: is replaced, and keeps a higher token', behind, BACKUP, { value: OLD, revision: 5, token: 9 }],
+  [
+    'lower revision, and written after the saved state, as when all copies were lost: stays',
+    rewritten,
+    BACKUP,
+    rewritten,
+  ],
   ['higher revision: stays', written, BACKUP, written],
   ['deleted with the same revision: stays', { ...written, value: null, revision: 5 }, BACKUP, { value: null }],
   ['garbage-collected: comes back above all revisions', erasedState(30, 40), BACKUP, { value: OLD, revision: 31 }],
@@ -79,6 +86,10 @@ test('a retry of an operation that the backup may include: its outcome is unknow
 
 test('a retry of a replaced operation whose clock was ahead of all later ones: its outcome is unknown', () => {
   const ahead = attempt({ kind: 'set', value: NEW, ifRevision: undefined }, 900)
-  const state = restored(withChange(decide(UNWRITTEN, ahead).state, NEW, { op: 2, at: 60 }))
+  // A state that builds on the operation has its time at least.
+  const { state } = decide(
+    withChange(decide(UNWRITTEN, ahead).state, NEW, { op: 2, at: 60 }),
+    attempt(BACKUP, 900, { op: 3 }),
+  )
   expect(decide(state, { ...ahead, isRetry: true }).verdict).toEqual({ kind: 'forgotten' })
 })

@@ -87,6 +87,7 @@ const MAY: { readonly [Each in Kind]: readonly Holder[] } = {
   propose: NOBODY,
   survey: NOBODY,
   recall: NOBODY,
+  'make-way': NOBODY,
   claim: NOBODY,
 }
 

@@ -530,6 +530,7 @@ export const anyRequest: fc.Arbitrary<Exclude<WireMessage, AnyAnswer>> = fc.oneo
       proposal,
     })
     .map((message) => ({ ...message, ballot: ballotOf(message.proposal) })),
+  fc.record({ kind: kind('make-way'), ...head, keyspace: whole, generation: fc.integer({ min: 1, max: 1_000 }) }),
   fc.record({ kind: kind('withdraw-update'), ...head, keyspace: whole, key, bidder: whole }),
   fc.record({ kind: kind('prepare'), ...head, keyspace: whole, key, recoveryEpochs, ballot }),
   fc.record({ kind: kind('accept'), ...head, keyspace: whole, key, recoveryEpochs, ballot, state }),

@@ -10,6 +10,7 @@ import type { WireMessage } from '../../../../src/runtime/codec/message-codec.ts
 
 const HEAD = { id: 1, round: 2 } as const
 const KEY = { keyspace: 2, key: 'k' } as const
+const BID = { ...HEAD, ...KEY, bidder: 3, recoveryEpochs: [], ballot: 4 } as const
 const BOOT = { incarnation: 3, run: 4 } as const
 const VALUE = Uint8Array.of(0xaa, 0xbb)
 const CONTEXT = { vector: [1, 2], cloud: [3, 5] } as const
@@ -673,5 +674,39 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
       changes: [{ key: 'k', version: 5 }],
     },
     '5c 000000000000f03f 02 0000000000000040 0000000000000840 0000000000001040 00 01000000 01006b 0000000000001440',
+  ],
+  [
+    { kind: 'prepare-update', ...BID, ticket: 5, holdMs: 6, digest: true, lineageAbove: 7 },
+    'bf 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000 0000000000001040 0000000000001440 06000000 01 01 0000000000001c40',
+  ],
+  [
+    {
+      kind: 'update-promised',
+      ...HEAD,
+      digest: 3,
+      record: undefined,
+      proposal: undefined,
+      lineage: undefined,
+      collectedUpTo: 4,
+      lastTicket: 5,
+    },
+    'c0 000000000000f03f 02 0000000000000840 00 00 00 0000000000001040 0000000000001440',
+  ],
+  [
+    { kind: 'accept-update', ...BID, stage: 'commit', layoutNumber: 5, asOf: 6, ifCurrent: false, proposal: undefined },
+    'c1 000000000000f03f 02 0000000000000040 01006b 0000000000000840 0000 0000000000001040 02 0000000000001440 0000000000001840 00 00',
+  ],
+  [{ kind: 'update-accepted', ...HEAD, isCommitted: true }, 'c2 000000000000f03f 02 01'],
+  [
+    { kind: 'withdraw-update', ...HEAD, ...KEY, bidder: 3 },
+    'c3 000000000000f03f 02 0000000000000040 01006b 0000000000000840',
+  ],
+  [
+    { kind: 'update-declined', ...HEAD, promised: 3, recoveryEpochs: [] },
+    'c4 000000000000f03f 02 0000000000000840 0000',
+  ],
+  [
+    { kind: 'make-way', ...HEAD, keyspace: 2, generation: 3 },
+    'c5 000000000000f03f 02 0000000000000040 0000000000000840',
   ],
 ]

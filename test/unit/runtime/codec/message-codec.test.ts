@@ -23,7 +23,7 @@ import { SEARCH } from '../../../support/effort.ts'
 
 const LIMITS: MessageLimits = { keyBytesMax: 64, valueBytesMax: 64, entriesMax: 32, pageEntriesMax: 64 }
 /** How many kinds of messages travel. */
-const KINDS = 101
+const KINDS = 102
 const ANSWERS: ReadonlySet<string> = new Set([
   'read-answers',
   'read-answer',
@@ -122,7 +122,7 @@ describe('round trips', () => {
         expect(bytesOf(back)).toEqual(bytesOf(message))
         expect(flawOf(back, LIMITS)).toBeUndefined()
       }),
-      { numRuns: 5_500 },
+      { numRuns: 7_000 },
     )
     expect(seen.size).toBe(KINDS)
     for (const [kind, times] of seen) expect(times, kind).toBeGreaterThan(30)
