@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { BackupKeyspace, type KeyCopy } from '../../src/api/backup/backup.ts'
 import { Node } from '../../src/api/node/node.ts'
 import type { KeyspaceDefinition, MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
+import { tellBank } from './bank.ts'
 import { tellCart, tellManyCarts } from './cart.ts'
 import type { Story } from './plan.ts'
 import { tellSession } from './sessions.ts'
@@ -39,6 +40,8 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
       return tellAlterAndDrop(teller)
     case 'retries':
       return tellRetries(teller)
+    case 'bank':
+      return tellBank(teller)
     case 'tallies':
       return tellTallies(teller)
     case 'cache':
