@@ -42,6 +42,13 @@ export class SharedRounds {
     if (this.users.delete(call)) for (const key of call.keys) this.#wake(this.users.firstOn(key))
   }
 
+  /** Whether calls wait for this one, and none of them has the same first key. */
+  holdsUpOnlyOthers(call: SharingCall): boolean {
+    const [first = ''] = call.keys
+    const isWaitedFor = call.keys.some((key) => this.users.countOn(key) > 1)
+    return isWaitedFor && !this.users.some(first, (other) => other !== call && other.keys[0] === first)
+  }
+
   /** Rounds begin in the next turn of the event loop, so that the calls and answers that come together share them. */
   #wake(call: SharingCall | undefined): void {
     if (call === undefined) return

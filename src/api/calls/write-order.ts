@@ -82,7 +82,12 @@ export class WriteOrder implements DeferredWrites {
   }
 
   isInFunction(key: string): boolean {
-    return !this.#isEarlierCall && (this.queues.some(key, runsFunction) || this.sharing.users.some(key, runsFunction))
+    if (this.#isEarlierCall) return false
+    // Only its first key orders a transaction.
+    return (
+      this.queues.some(key, runsFunction) ||
+      this.sharing.users.some(key, (call) => call.keys[0] === key && runsFunction(call))
+    )
   }
 
   /** Begins a write that was called while no function of its keys ran. It waits for one that has started since. */

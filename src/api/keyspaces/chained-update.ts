@@ -42,6 +42,7 @@ interface Chained {
   readonly call: SharingCall
   /** The `name` of its call. */
   readonly name: string
+  readonly value: Uint8Array
   /** Resolves to whether the value was stored. */
   readonly write: () => Promise<boolean>
   readonly onStored: (() => void)[]
@@ -60,6 +61,8 @@ class ChainRound {
   readonly last = new Map<string, Chained>()
   /** The first keys of calls that wait for the next round. Later calls on those do not pass them. */
   readonly waiting = new Set<string>()
+  /** Whether its first call has given up its place. */
+  isSlow = false
 
   constructor(valueBytesMax: number) {
     this.chains = new UpdateChains(valueBytesMax)
@@ -199,6 +202,10 @@ export class ChainedUpdate<Value, Out> extends QueuedCall<Out> implements Sharin
       const { key } = call.#steps
       if (call.isOver || round.waiting.has(key)) return
       const read = await round.reads.get(call.#name)
+      // After one slow function, the others of its kind begin at once. Those that write nothing then end together.
+      const isFree =
+        round.isSlow && call.#runs === 0 && round.readers.has(call) && call.#rounds?.holdsUpOnlyOthers(call)
+      if (read !== undefined && isFree === true) return call.#runAside(call.#resultFor(read))
       const resultFor = (given: Visible): Promise<Result<Value> | undefined> => until(endsAtMs, call.#resultFor(given))
       const isDone = read !== undefined && performance.now() < endsAtMs && (await call.#link(round, read, resultFor))
       if (!isDone) round.waiting.add(key)
@@ -216,12 +223,28 @@ export class ChainedUpdate<Value, Out> extends QueuedCall<Out> implements Sharin
     const read = (await round.reads.get(this.#name)) as Visible
     await this.#link(round, read, async (given) => {
       const own = this.#resultFor(given)
-      const result = await (this.#runs > 1 ? own : until(Math.max(endsAtMs, patienceEndsAtMs(round.readers)), own))
+      const result = await (this.#runs > 1 ? own : this.#inTime(own, endsAtMs, patienceEndsAtMs(round.readers)))
       if (result !== undefined) return result
-      this.leave()
-      void own.then((late) => ('error' in late ? this.reject(late.error) : this.#steps.requeue()))
-      return undefined
+      round.isSlow = true
+      return this.#runAside(own)
     })
+  }
+
+  /** Gives up its place while the function runs. */
+  #runAside(own: Promise<Result<Value>>): undefined {
+    this.leave()
+    void own.then((late) => ('error' in late ? this.reject(late.error) : this.isOver || this.#steps.requeue()))
+    return undefined
+  }
+
+  /** Calls that began with other keys owe this one no order, and so wait for it only as long as the round. */
+  async #inTime<T>(result: Promise<T>, endsAtMs: number, latestAtMs: number): Promise<T | undefined> {
+    const rounds = this.#rounds
+    for (let atMs = rounds === undefined ? Math.max(endsAtMs, latestAtMs) : endsAtMs; ;) {
+      const found = await until(atMs, result)
+      if (found !== undefined || atMs >= latestAtMs || rounds?.holdsUpOnlyOthers(this) === true) return found
+      atMs = Math.min(latestAtMs, functionsEndAtMs(0))
+    }
   }
 
   /** Adds the result of the function to the round. Resolves to false if the call has to wait for the next round. */
@@ -242,7 +265,8 @@ export class ChainedUpdate<Value, Out> extends QueuedCall<Out> implements Sharin
     try {
       if ('error' in result) throw result.error
       const link = this.#steps.linkOf(result.value, given)
-      const chained = { call: this, name: this.#name, write: () => this.#write(link, { isPredicted }), onStored: [] }
+      const write = (): Promise<boolean> => this.#write(link, { isPredicted })
+      const chained = { call: this, name: this.#name, value: link.value, write, onStored: [] }
       place?.extend(link)
       round.links.push(chained)
       round.firstKeys.add(this.#steps.key)
@@ -250,7 +274,7 @@ export class ChainedUpdate<Value, Out> extends QueuedCall<Out> implements Sharin
     } catch (error) {
       // An error counts only for a state that all its keys had at one moment of the call.
       const [previous] = before
-      if (previous?.name === this.#name && before.every((link) => link === previous))
+      if (previous?.name === this.#name && given.value !== null && isSameBytes(given.value, previous.value))
         previous.onStored.push(() => this.reject(error))
       else if (!isPredicted && round.readers.has(this)) this.reject(error)
       else return false

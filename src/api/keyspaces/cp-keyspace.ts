@@ -297,8 +297,9 @@ export class CpKeyspace<V = unknown> {
   /** With a leader, asynchronous functions share rounds with each other, and with the plain ones that follow on one of their keys. */
   #sharesRounds<T>({ key, others, isAsync: waits }: Update<T>): boolean {
     if (waits) return this.#config.opened()?.isLed === true
+    const { users } = this.#order.sharing
     const isBehindAsync = (one: string): boolean =>
-      this.#order.sharing.users.some(one, hasAsyncFunction) && !this.#order.isInFunction(one)
+      users.some(one, hasAsyncFunction) && !users.some(one, ({ allowance }) => allowance.isInFunction)
     return isBehindAsync(key) || others?.some(isBehindAsync) === true
   }
 

@@ -112,3 +112,44 @@ test('a scan beside steady transactions: ends in time', () =>
     stop.abort()
     await load
   }))
+
+test('a repeated payment beside a reader and a deposit of another process: never finds the event without its amount', () =>
+  withLedger({ minMs: 1, maxMs: 3 }, async (crowd) => {
+    for (let delayMs = 0; delayMs < 60; delayMs++) {
+      const [payer, other] = [0, 1].map((at) => ledgerOf(crowd.stores[(delayMs + at) % 3] as Store)) as [
+        ReplicatedMap<number>,
+        ReplicatedMap<number>,
+      ]
+      const [event, balance] = [`event/${delayMs}`, `balance/${delayMs}`]
+      await payer.set(balance, 0)
+      const pay = (): Promise<Values> =>
+        payer.transact([event, balance], async ([seen, sum = 0]) => (seen === undefined ? [100, sum + 100] : undefined))
+      const deposit = sleep(delayMs / 3).then(() => other.update(balance, (sum = 0) => sum + 1))
+      await sleep(5)
+      const [, , again] = await Promise.all([pay(), payer.transact(['opened', balance], async () => undefined), pay()])
+      await deposit
+      expect(again[1]).toBeGreaterThanOrEqual(100)
+    }
+  }))
+
+describe('beside a slow transaction that only reads their key', () => {
+  const look = (ledger: ReplicatedMap<number>, first: string, ms: number): Promise<Values> =>
+    ledger.transact([first, 'k'], async () => sleep(ms, undefined))
+
+  test('an update and a later delete: keep their order, and do not wait for it', () =>
+    withLedger(RACK, async (_, ledger) => {
+      await ledger.set('k', 0)
+      const slow = look(ledger, 'x', 1_000)
+      await sleep(0)
+      const updated = ledger.update('k', (n = 0) => n + 1, { timeoutMs: 500 })
+      await sleep(5)
+      await Promise.all([ledger.delete('k'), updated, slow])
+      expect(await ledger.get('k')).toBeUndefined()
+    }))
+
+  test('a hundred others of its kind: all end in time', () =>
+    withLedger(RACK, async (_, ledger) => {
+      const found = await Promise.all(Array.from({ length: 100 }, (__, at) => look(ledger, `a/${at}`, 100)))
+      expect(found).toHaveLength(100)
+    }))
+})
