@@ -29,3 +29,15 @@ test.for(['a', 'b', 'c'])('%s restarts: the feed resumes with the one missed cha
     expect(events).toMatchObject([{ kind: 'set', key: 'three' }])
   }),
 )
+
+test('a write while a new feed waits for a paused replica: is reported', () =>
+  explore({ replicas: 3, seed: 1 }, async ({ nodes, faults }) => {
+    const a = nodes[0] as Store
+    await a.map('inbox').set('one', 1)
+    await sleep(100)
+    faults.pause('c')
+    const events = follow(a)
+    await sleep(50)
+    await a.map('inbox').set('two', 2)
+    expect((await events).filter(({ kind }) => kind !== 'synced')).toMatchObject([{ kind: 'set', key: 'two' }])
+  }))
