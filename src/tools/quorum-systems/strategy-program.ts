@@ -34,8 +34,15 @@ export interface Solution {
 
 const NEGLIGIBLE = 1e-9
 const PIVOTS_MAX = 100_000
-/** Smaller values count as zero. */
-const PRECISION = 1e-10
+/**
+ * Smaller values count as zero. Nodes that differ by orders of magnitude need the first. With many ties it makes the solver divide by
+ * its own rounding errors, so the others follow if it fails.
+ */
+const PRECISIONS = [1e-10, 1e-8, 1e-7] as const
+/** A later stage that fails within the exact figures of the earlier ones may make those worse by this share. */
+const SLACK = 1e-6
+/** The solver's answer may miss a constraint by this much, since all figures are about 1. */
+const TOLERANCE = 1e-7
 
 interface Question {
   readonly workload: Workload
@@ -53,13 +60,20 @@ export function solveStrategy(candidates: Candidates, question: Question): Solut
   const scales = scalesOf(candidates, question.workload)
   const variables = variablesOf(candidates, { workload: question.workload, scales })
   const constraints = new Map(constraintsOf(question, scales))
+  if (isOverloaded(constraints, variables)) return undefined
+  const slackened = new Map(constraints)
   let solution: Values | undefined
   for (const figure of new Set<Objective>([question.objective, 'load', 'network'])) {
-    const solved = least(figure, constraints, variables)
-    // The optimum so far satisfies its own bound. If rounding says otherwise, it is kept as it is.
-    if (solved === undefined) break
+    let solved = least(figure, constraints, variables)
+    if (typeof solved === 'string' && solution !== undefined) solved = least(figure, slackened, variables)
+    if (solved === 'failed' && solution === undefined)
+      throw tooMuch('the solver finds no valid answer to the linear program')
+    // The optimum so far satisfies its own bound, and is kept if the solver cannot improve it.
+    if (typeof solved === 'string') break
     solution = solved.values
-    constraints.set(figure, { max: Math.min(solved.result, constraints.get(figure)?.max ?? Infinity) })
+    const limit = slackened.get(figure)?.max ?? Infinity
+    constraints.set(figure, { max: Math.min(solved.result, limit) })
+    slackened.set(figure, { max: Math.min(solved.result * (1 + SLACK), limit) })
   }
   if (solution === undefined) return undefined
   return { reads: drawn(candidates.reads, 'r', solution), writes: drawn(candidates.writes, 'w', solution) }
@@ -71,18 +85,48 @@ function least(
   figure: Objective,
   constraints: ReadonlyMap<string, Constraint>,
   variables: readonly [string, Coefficients][],
-): { readonly result: number; readonly values: Values } | undefined {
-  const {
-    status,
-    result,
-    variables: values,
-  } = solve(
-    { direction: 'minimize', objective: figure, constraints, variables },
-    { maxPivots: PIVOTS_MAX, precision: PRECISION },
-  )
-  if (status === 'infeasible') return undefined
-  if (status !== 'optimal') throw tooMuch(`the linear program has no end: ${status}`)
-  return { result, values: new Map(values) }
+): { readonly result: number; readonly values: Values } | 'infeasible' | 'failed' {
+  let refusals = 0
+  for (const precision of PRECISIONS) {
+    // The solver breaks ties by the order of the variables, and can go round in a cycle in one order only.
+    for (const ordered of [variables, variables.toReversed()]) {
+      const model = { direction: 'minimize', objective: figure, constraints, variables: ordered } as const
+      const { status, result, variables: found } = solve(model, { maxPivots: PIVOTS_MAX, precision })
+      // That verdict cannot be checked, so it takes two.
+      if (status === 'infeasible' && ++refusals === 2) return status
+      const values = new Map(found)
+      if (status === 'optimal' && holds(constraints, variables, values)) return { result, values }
+    }
+  }
+  return 'failed'
+}
+
+/** A limit on the load that is just too low sends the solver round in cycles. Without the limit, it finds the least load. */
+function isOverloaded(
+  constraints: ReadonlyMap<string, Constraint>,
+  variables: readonly [string, Coefficients][],
+): boolean {
+  const { max } = constraints.get('load') ?? {}
+  if (max === undefined) return false
+  const lightest = least('load', new Map([...constraints, ['load', {}]]), variables)
+  return lightest === 'infeasible' || (lightest !== 'failed' && lightest.result > max)
+}
+
+/** After many rounding errors, the solver calls a point optimal that breaks its constraints. */
+function holds(
+  constraints: ReadonlyMap<string, Constraint>,
+  variables: readonly [string, Coefficients][],
+  values: Values,
+): boolean {
+  const sums = new Map<string, number>()
+  for (const [name, coefficients] of variables) {
+    const value = Math.max(0, values.get(name) ?? 0)
+    if (value > 0) for (const [row, factor] of coefficients) sums.set(row, (sums.get(row) ?? 0) + value * factor)
+  }
+  return [...constraints].every(([row, { equal, max = equal ?? Infinity }]) => {
+    const sum = sums.get(row) ?? 0
+    return sum <= max + TOLERANCE * Math.max(1, max) && sum >= (equal ?? -Infinity) - TOLERANCE
+  })
 }
 
 function drawn(list: readonly Candidate[], letter: string, values: Values): number[] {
