@@ -26,6 +26,8 @@ export function composeCommand(): readonly string[] | undefined {
 const HAS = {
   Chromium: () => chromiumPath !== undefined,
   promtool: () => spawnSync('promtool', ['--version']).status === 0,
+  Redis: () => spawnSync('redis-server', ['--version']).status === 0,
+  etcd: () => spawnSync('etcd', ['--version']).status === 0,
   'Docker Compose': () => composeCommand() !== undefined,
   'systemd-analyze': () => spawnSync('systemd-analyze', ['--version']).status === 0,
   Linux: () => process.platform === 'linux',
