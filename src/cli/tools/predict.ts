@@ -13,7 +13,10 @@ import { decimalOf, usage, type Command, type Input } from '../terminal/command.
 import { Failed } from '../terminal/failure.ts'
 import type { Output } from '../terminal/output.ts'
 import { readText } from '../../runtime/system/text-file.ts'
-import type { OnColumn, TakenColumn } from '../../tools/predict/latency-table.ts'
+import { DECIMAL_OPTION, ENCODING_OPTION, encodingIn } from '../terminal/file-options.ts'
+import { DECIMAL_MARKS } from '../../core/base/number-text.ts'
+import { unitMsOf } from '../../tools/predict/latency-cell.ts'
+import type { TableOptions, TakenColumn } from '../../tools/predict/latency-table.ts'
 import { LATENCY_FILE } from '../../tools/predict/file-limits.ts'
 
 export const predictCommand: Command = {
@@ -26,6 +29,17 @@ export const predictCommand: Command = {
       help: 'published latencies: LNKD-SSD, LNKD-DISK, YMMR or WAN; with --file, a profile of the file',
     },
     file: { value: 'FILE', help: 'your own latencies: a profile in JSON, or a column of measured milliseconds' },
+    column: {
+      value: 'TITLE',
+      multiple: true,
+      help: 'title or number of the column with the round trips; if given twice, those of writes and then of reads',
+    },
+    unit: {
+      value: 'UNIT',
+      help: 'unit of the numbers in the file: ns, us, ms or s; that of the title, or ms, by default',
+    },
+    decimal: DECIMAL_OPTION,
+    encoding: ENCODING_OPTION,
     n: { value: 'N', help: 'replicas of a key, 3 by default' },
     r: { value: 'N', help: 'responses that a read waits for; all pairs of r and w if both are left out' },
     w: { value: 'N', help: 'acknowledgements that a write waits for' },
@@ -47,6 +61,7 @@ With --published, the command exits with 1 if a figure does not agree.`,
     'quorate predict --profile LNKD-DISK --n 3 --r 1 --w 1',
     'quorate predict --profile YMMR --trials 1000000',
     "quorate predict --profile WAN --recommend '99.9 % within 10 ms' --read-fraction 0.9",
+    'quorate predict --file hey.csv --column response-time --unit s',
     'quorate predict --file latencies.json --profile mine --n 5 --r 2 --w 2 --json',
   ],
   run: runPredict,
@@ -58,6 +73,7 @@ const TRIALS_A_STEP = 20_000
 const QUIET_MS = 2000
 const TRIALS_MAX = 10_000_000
 
+type OnColumn = (column: TakenColumn) => void
 type Module = typeof import('../../tools/predict/index.ts')
 
 async function runPredict(input: Input, output: Output): Promise<void> {
@@ -174,28 +190,39 @@ async function latenciesOf(
 ): Promise<Latencies | readonly ReplicaLatencies[]> {
   const [file, profile] = [input.text('file'), input.text('profile')]
   if (file !== undefined) {
-    const text = await textIn(file)
+    const table = { ...tableOptionsOf(input), onColumn }
+    const text = await textIn(file, encodingIn(input, predictCommand))
     const { readLatencies } = await import('../../tools/predict/latency-file.ts')
-    return attempt(() => readLatencies(text, profile, onColumn), `${file}: `)
+    return attempt(() => readLatencies(text, profile, table), `${file}: `)
   }
+  for (const flag of ['column', 'unit', 'decimal', 'encoding'])
+    if (input.has(flag)) throw wrong(`--${flag} is for --file`)
   if (profile !== undefined) return attempt(() => predict.profile(profile), '--profile: ')
   throw wrong(`no latencies are given: use --profile with ${predict.profileNames.join(', ')}, or --file`)
 }
 
-async function textIn(file: string): Promise<string> {
+function tableOptionsOf(input: Input): TableOptions {
+  const [columns, unit] = [input.texts('column'), input.text('unit')]
+  if (columns.length > 2)
+    throw wrong('--column is given more than twice: name one column, or those of writes and of reads')
+  const unitMs = unit === undefined ? undefined : unitMsOf(unit)
+  if (unit !== undefined && unitMs === undefined) throw wrong(`--unit is ${JSON.stringify(unit)}: use ns, us, ms or s`)
+  return { columns, unitMs, decimal: input.choice('decimal', DECIMAL_MARKS) }
+}
+
+async function textIn(file: string, encoding: string | undefined): Promise<string> {
   try {
-    return await readText(file, LATENCY_FILE)
+    return await readText(file, { ...LATENCY_FILE, encoding, takesEncoding: true })
   } catch (error) {
     throw wrong(`--file cannot be read: ${(error as Error).message}`)
   }
 }
 
 function columnsText(columns: readonly TakenColumn[]): string {
-  const lines = columns.map(({ title, skipped, use, unitMs, hasDecimalCommas = false }) => {
+  const lines = columns.map(({ title, skipped, use, unitMs }) => {
     const unit = ['ns', 'µs', 'ms', 's'][Math.round(Math.log10(unitMs) / 3) + 2]
     const note = skipped === 0 ? '' : `. Cells without a value are left out: ${skipped}`
-    const commas = hasDecimalCommas ? '. A comma is read as the decimal mark' : ''
-    return `column ${title === '' ? 'without a title' : JSON.stringify(title)}: ${use}, in ${unit} unless a cell has a unit${commas}${note}\n`
+    return `column ${title === '' ? 'without a title' : JSON.stringify(title)}: ${use}, in ${unit} unless a cell has a unit${note}\n`
   })
   return lines.join('')
 }

@@ -1,10 +1,9 @@
 /** Reads entries from a CSV file. The header is the first row that names the key, so other rows can precede it. */
 import { Parser, type CsvError } from 'csv-parse'
-import { parse } from 'csv-parse/sync'
-import { QuorateError } from '../../core/base/errors.ts'
+import { invalid, QuorateError, withoutStack } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
-import { numberOf, type NumberStyle } from './cell-number.ts'
+import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-text.ts'
 import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
 import { faultAt, newlinesIn, tooLong } from '../../runtime/system/text-file.ts'
@@ -19,16 +18,16 @@ const ROWS_ABOVE = 30
 const COLUMNS_MAX = 16_384
 
 const NULL_CELL = '\\N'
-const NULLS = 'cells with \\N, the NULL of PostgreSQL and MySQL, count as empty'
 const LIKE_TITLES = 'rows that resemble the titles are imported as entries. If files were joined, import each by itself'
-const ESCAPE = /\\[\\nrt]/
-const ESCAPES = "backslashes are kept as they are. If they are escapes of PostgreSQL's COPY, export with FORMAT csv"
+const ESCAPE = /\\([\\bfnrtv0])/g
+const ESCAPED: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', 0: '\0' }
+const IF_DUMP =
+  "if PostgreSQL's COPY or MySQL has written the file as text, give --format dump, or export with COPY … (FORMAT csv, HEADER)"
 
 interface Row {
   readonly line: number
   readonly cells: readonly string[]
-  /** The columns whose `\N` has no quotes, and so stands for NULL. Omitted if the row has none. */
-  readonly nulls?: readonly number[] | undefined
+  readonly raw: string
 }
 
 /** @param head the beginning of the text. */
@@ -38,18 +37,18 @@ export async function* csvEntries(
   options: ReadOptions,
 ): AsyncGenerator<readonly Incoming[]> {
   const titles = new Titles(options)
-  const form = await formOf(head, titles)
-  const style: NumberStyle = { decimal: options.decimal, isCommaSeparated: form.delimiter === ',' }
+  const form = await formOf(head, titles, options.format === 'dump')
   let table: Table | undefined
   let last: Row | undefined
   yield* entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
+    if (row.cells.length > COLUMNS_MAX)
+      throw faultAt(row.line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
     if (row.cells.every((cell) => cell.trim() === '')) return undefined
     const kind = table?.kindOf(row)
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
     if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
     if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
-    if (table !== undefined || titles.areIn(row.cells))
-      table = new Table(row, titles, { ...options, style, delimiter: form.delimiter })
+    if (table !== undefined || titles.areIn(row.cells)) table = new Table(row, titles, { ...options, ...form })
     else if (!row.cells[0]?.startsWith('sep=')) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
@@ -81,23 +80,32 @@ interface CsvForm {
   readonly delimiter: string
   /** Whether a space follows each delimiter. */
   readonly isSpaced: boolean
+  /** Whether it is the text of a database, with tabs. A quote is then an ordinary character. */
+  readonly hasEscapes: boolean
 }
 
 /** Chooses the delimiter that gives the header the most cells. */
-async function formOf(head: string, titles: Titles): Promise<CsvForm> {
+async function formOf(head: string, titles: Titles, isDump: boolean): Promise<CsvForm> {
   let best: (CsvForm & { readonly cells: number }) | undefined
   let widest: Row | undefined
   for (const delimiter of DELIMITERS) {
-    const rows = await firstRows(head, delimiter)
+    const form = { delimiter, isSpaced: false, hasEscapes: isDump && delimiter === '\t' }
+    const rows = await firstRows(head, form)
     const found = rows.find(({ cells }) => titles.areIn(cells))?.cells ?? []
     if (found.length > (best?.cells ?? 0)) {
       const isSpaced = found.length > 1 && found.slice(1).every((title) => title.startsWith(' '))
-      best = { delimiter, isSpaced, cells: found.length }
+      best = { ...form, isSpaced, cells: found.length }
     }
     for (const row of rows) if (row.cells.length > (widest?.cells.length ?? 0)) widest = row
   }
   if (best !== undefined) return best
   refuseDump(head)
+  const json = head.search(/^[[{]\s*["{]/m)
+  if (json > 0)
+    throw faultAt(
+      1,
+      `this is no JSON, which begins in line ${newlinesIn(head.slice(0, json)) + 1}: remove the lines above that`,
+    )
   const there = widest?.cells.map((cell) => shown(cell)).join(', ') ?? 'nothing'
   const wanted = titles.key.map((name) => shown(name)).join(' and ')
   throw faultAt(
@@ -106,11 +114,11 @@ async function formOf(head: string, titles: Titles): Promise<CsvForm> {
   )
 }
 
-async function firstRows(head: string, delimiter: string): Promise<readonly Row[]> {
+async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {
   const rows: Row[] = []
   const whole = head.slice(0, Math.max(head.lastIndexOf('\n'), head.lastIndexOf('\r')) + 1) || head
   try {
-    for await (const batch of rowsOf([whole], { delimiter, isSpaced: false }, Infinity)) {
+    for await (const batch of rowsOf([whole], form, Infinity)) {
       rows.push(...batch.slice(0, ROWS_ABOVE - rows.length))
       if (rows.length === ROWS_ABOVE) break
     }
@@ -120,24 +128,14 @@ async function firstRows(head: string, delimiter: string): Promise<readonly Row[
   return rows
 }
 
-/**
- * For each row that is not as wide as the first, the parser builds an error and discards it, which takes 30 µs for a blank line. So
- * every row is the first one to it.
- */
-class RaggedParser extends Parser {
-  override push(cells: unknown): boolean {
-    Object.assign(this.info, { records: 0 })
-    return super.push(cells)
-  }
-}
-
 async function* rowsOf(
   text: AsyncIterable<string> | readonly string[],
-  { delimiter, isSpaced }: CsvForm,
+  { delimiter, isSpaced, hasEscapes }: CsvForm,
   charsMax: number,
 ): AsyncGenerator<Row[]> {
-  const parser = new RaggedParser({
+  const parser = new Parser({
     delimiter,
+    quote: !hasEscapes,
     ltrim: isSpaced,
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
@@ -149,11 +147,7 @@ async function* rowsOf(
   let chars = 0
   parser.on('data', ({ record: cells, raw }: { readonly record: readonly string[]; readonly raw: string }) => {
     chars = 0
-    rows.push({
-      line,
-      cells,
-      nulls: cells.includes(NULL_CELL) ? nullsIn(cells, raw, { delimiter, isSpaced }) : undefined,
-    })
+    rows.push({ line, cells, raw })
     line += 1 + cells.reduce((lines, cell) => lines + newlinesIn(cell), 0)
   })
   const ended = new Promise<void>((resolve, reject) => parser.once('end', resolve).once('error', reject))
@@ -163,11 +157,10 @@ async function* rowsOf(
     for await (const piece of text) {
       chars += piece.length
       await new Promise<void>((resolve, reject) => {
-        parser.write(piece, (error) => (error ? reject(error) : resolve()))
+        // The parser makes an error for each row of another width than the first, also where it accepts the row.
+        withoutStack(() => parser.write(piece, (error) => (error ? reject(error) : resolve())))
       })
       if (chars > charsMax) throw tooLong(line, 'row', charsMax)
-      if (cellsSoFar(parser) > COLUMNS_MAX)
-        throw faultAt(line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
       const parsed = rows
       rows = []
       yield parsed
@@ -176,22 +169,10 @@ async function* rowsOf(
     await ended
   } catch (error) {
     yield rows
-    throw error instanceof QuorateError ? error : faultAt(line, problemOf(error as CsvError))
+    if (error instanceof QuorateError) throw error
+    throw faultAt(line, problemOf(error as CsvError) + (delimiter === '\t' ? `; ${IF_DUMP}` : ''))
   }
   yield rows
-}
-
-/** The parser tells only a `cast` function whether a cell had quotes, which is too slow for every row. */
-function nullsIn(cells: readonly string[], raw: string, { delimiter, isSpaced }: CsvForm): readonly number[] {
-  const quoted = new Set<number>()
-  if (raw.includes(`"${NULL_CELL}"`))
-    parse(raw, { delimiter, ltrim: isSpaced, to: 1, cast: (_, { quoting, index }) => quoting && quoted.add(index) })
-  return cells.flatMap((cell, at) => (cell === NULL_CELL && !quoted.has(at) ? [at] : []))
-}
-
-/** The number of cells in the unfinished row. The parser's `max_record_size` does not count delimiters. */
-function cellsSoFar(parser: Parser): number {
-  return (parser as { readonly state?: { readonly record?: readonly string[] } }).state?.record?.length ?? 0
 }
 
 function problemOf({ code, message }: CsvError): string {
@@ -202,7 +183,7 @@ function problemOf({ code, message }: CsvError): string {
   return message.replaceAll(/\s+/g, ' ')
 }
 
-type TableOptions = ReadOptions & { readonly style: NumberStyle; readonly delimiter: string }
+type TableOptions = ReadOptions & CsvForm
 
 class Table {
   readonly #columns: readonly Column[]
@@ -214,13 +195,15 @@ class Table {
   /** The title of the key's first column, as `lower` gives it. */
   readonly #keyTitle: string
   readonly #isBare: boolean
-  /** Whether `quorate export` has written the table, which knows no escapes and keeps the case of its titles. */
+  /** Whether `quorate export` has written the table, which guards against formulas and keeps the case of its titles. */
   readonly #isOwn: boolean
+  /** Whether the file could also be the text of a database. */
+  readonly #mayBeDump: boolean
 
-  constructor({ line, cells }: Row, titles: Titles, options: TableOptions) {
+  constructor({ line, cells, raw }: Row, titles: Titles, options: TableOptions) {
     const numbers = new Set(options.numberColumns.map(lower))
     this.#columns = cells.map((cell) => {
-      const column = columnOf(unguarded(cell))
+      const column = columnOf(cell)
       return numbers.delete(lower(column.name)) ? { ...column, kind: 'number' } : column
     })
     const names = this.#columns.map(({ name }) => name)
@@ -234,7 +217,8 @@ class Table {
     this.#isKeyApart = options.keyFields.length === 0
     const keyAt = this.#isKeyApart ? this.#key.get(KEY_COLUMN) : undefined
     const others = names.filter((name, at) => at !== keyAt && name !== '' && name !== REST_COLUMN)
-    this.#isOwn = names.includes(REST_COLUMN)
+    this.#isOwn = this.#columns.some(({ name, kind }) => name === REST_COLUMN && kind === 'json')
+    this.#mayBeDump = options.format === undefined && !this.#isOwn && !(options.delimiter === '\t' && raw.includes('"'))
     const [only = ''] = others.length === 1 ? others : []
     this.#isBare = (this.#isOwn ? only : lower(only)) === VALUE_COLUMN
     this.#options = options
@@ -257,7 +241,8 @@ class Table {
 
   entryOf(row: Row): Incoming {
     const { line } = row
-    const cells = this.#isOwn ? row.cells : this.#withoutNulls(row)
+    if (this.#mayBeDump) this.#checkIsNoDump(row)
+    const cells = this.#options.format === 'dump' ? row.cells.map((cell) => this.#unescaped(cell)) : row.cells
     const columns = this.#columns
     if (cells.length < columns.length) {
       throw faultAt(
@@ -286,19 +271,43 @@ class Table {
     return { line, key, versions: [{ value: this.#put(fields, rest) }], chars }
   }
 
-  /** The text formats of PostgreSQL and MySQL write NULL as `\N`, and escape line breaks, tabs and backslashes. */
-  #withoutNulls({ line, cells, nulls = [] }: Row): readonly string[] {
-    if (!cells.some((cell) => cell.includes('\\'))) return cells
-    const { omissions, delimiter } = this.#options
-    if (nulls.length > 0) omissions.note(NULLS, line)
-    if (delimiter === '\t' && cells.some((cell) => ESCAPE.test(cell))) omissions.note(ESCAPES, line)
-    const kept = [...cells]
-    for (const at of nulls) kept[at] = ''
-    return kept
+  /** Throws if the row would give other values as the text of a database, which has `\N` for NULL, and escapes in place of quotes. */
+  #checkIsNoDump({ line, cells, raw }: Row): void {
+    const twoWays = (what: string): Error =>
+      faultAt(line, `${what} can be read in two ways: if the file is CSV, give --format csv; ${IF_DUMP}`)
+    if (
+      cells.includes(NULL_CELL) &&
+      cells.filter((cell) => cell === NULL_CELL).length >= raw.split(`"${NULL_CELL}"`).length
+    )
+      throw twoWays(NULL_CELL)
+    if (this.#options.delimiter !== '\t') return
+    if (raw.search(ESCAPE) >= 0) throw twoWays('a backslash')
+    // Doubled quotes, and tabs or line ends that would not make whole rows, come only from a writer of CSV.
+    const isRow = (text: string): boolean => text === '' || text.split('\t').length === this.#columns.length
+    if (raw.includes('"') && !raw.includes('""') && raw.split(/[\r\n]/).every(isRow)) throw twoWays('a quote')
+  }
+
+  #unescaped(cell: string): string {
+    if (cell === NULL_CELL) return ''
+    return this.#options.hasEscapes ? cell.replaceAll(ESCAPE, (_, char: string) => ESCAPED[char] ?? char) : cell
+  }
+
+  #textOf(cell: string): string {
+    return this.#isOwn ? unguarded(cell) : cell
+  }
+
+  /** Commas between the cells come with decimal points. */
+  #numberOf(cell: string): unknown {
+    const proven = this.#options.decimal ?? decimalMarkOf(cell) ?? '.'
+    const hasPoint = this.#options.delimiter === ',' && cell.includes('.')
+    if (proven === 'ambiguous' && !hasPoint) throw invalid(ambiguityOf(cell))
+    const number = plainNumber(cell, proven === 'ambiguous' ? '.' : proven)
+    if (number === undefined) throw invalid(`${shown(cell)} is not a number`)
+    return parseValue(number)
   }
 
   #keyParts(cells: readonly string[]): ReadonlyMap<string, string> {
-    return new Map([...this.#key].map(([name, at]) => [name, unguarded(cells[at] ?? '')]))
+    return new Map([...this.#key].map(([name, at]) => [name, this.#textOf(cells[at] ?? '')]))
   }
 
   /** Builds the value of a row from its fields and the `*` column. */
@@ -310,10 +319,10 @@ class Table {
   }
 
   #valueOf(cell: string, { name, kind }: Column, line: number): unknown {
-    if (kind === 'text') return unguarded(cell)
+    if (kind === 'text') return this.#textOf(cell)
     try {
       checkJsonSize(cell)
-      return kind === 'number' ? numberOf(cell, this.#options.style) : parseValue(cell)
+      return kind === 'number' ? this.#numberOf(cell) : parseValue(cell)
     } catch (error) {
       const problem = error instanceof QuorateError ? error.message : `${shown(cell)} is not valid JSON`
       throw faultAt(line, `column ${shown(name)}: ${problem}`)

@@ -7,14 +7,15 @@ import type { Client } from '../../api/node/client.ts'
 import { datatypeOf, typedFor } from '../../http/json/typed-change.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
 import { usage, type Command, type Input } from '../terminal/command.ts'
+import { DECIMAL_OPTION, ENCODING_OPTION, encodingIn } from '../terminal/file-options.ts'
+import { DECIMAL_MARKS } from '../../core/base/number-text.ts'
 import { MODE_OPTION, modeOf } from '../keys/key-commands.ts'
 import type { Output } from '../terminal/output.ts'
 import { withProgress } from './batches.ts'
 import { entriesIn } from './entries-in.ts'
 import { Importer, type Writable } from './importer.ts'
-import { FORMATS, Omissions, type Incoming, type ReadOptions } from './incoming.ts'
+import { FORMATS, Omissions, type ReadOptions } from './incoming.ts'
 import { entryCount, Progress } from '../terminal/progress.ts'
-import { SeenKeys } from './seen-keys.ts'
 import { typedTarget } from './typed-entries.ts'
 import { typedIn } from '../keys/typed-commands.ts'
 import { Failed } from '../terminal/failure.ts'
@@ -28,15 +29,16 @@ export const importCommand: Command = {
     'key-separator': { value: 'TEXT', help: 'separator between the fields of a key that has several; / by default' },
     format: { value: 'FORMAT', help: `${FORMATS.join(', ')}; recognized by default` },
     number: { value: 'COLUMN', multiple: true, help: 'column of a CSV file that holds numbers; others hold texts' },
-    decimal: { value: 'MARK', help: 'decimal mark of a CSV file, needed if a number such as 1.234 is ambiguous' },
-    encoding: { value: 'NAME', help: 'encoding of the file; UTF-8 or UTF-16 by default' },
+    decimal: DECIMAL_OPTION,
+    encoding: ENCODING_OPTION,
     mode: MODE_OPTION,
     type: { value: 'TYPE', help: 'type of a new keyspace: counter, set or map' },
     level: LEVEL_OPTION,
     ...CLIENT_OPTIONS,
   },
   notes: `FILE is - for the standard input. The format is detected, and the file may be compressed with gzip. Each entry replaces the
-current value of its key, so you can repeat an import that has failed.
+current value of its key, so you can repeat an import that has failed. If anything is left out, the command exits with 1.
+--format dump reads the text of PostgreSQL's COPY and of MySQL, with \\N for NULL and escapes in place of quotes.
 ${CLIENT_NOTES}`,
   examples: [
     'quorate import carts carts.jsonl',
@@ -60,16 +62,7 @@ const CHOSEN = 'keys with siblings got the version with the highest rank, which 
 const REPEATED = 'entries have the same key as an earlier one, and replace it'
 
 function readOptionsOf(input: Input): Options {
-  const decimal = input.text('decimal')
-  if (decimal !== undefined && decimal !== '.' && decimal !== ',') {
-    throw usage(importCommand, `--decimal is ${JSON.stringify(decimal)}: use . or ,`)
-  }
-  const encoding = input.text('encoding')
-  try {
-    if (encoding !== undefined) void new TextDecoder(encoding)
-  } catch {
-    throw usage(importCommand, `--encoding is ${JSON.stringify(encoding)}: use a name such as windows-1252`)
-  }
+  const [decimal, encoding] = [input.choice('decimal', DECIMAL_MARKS), encodingIn(input, importCommand)]
   const named = input.text('format')
   const format = FORMATS.find((one) => one === (named === 'jsonl' ? 'json' : named))
   if (named !== undefined && format === undefined)
@@ -95,17 +88,22 @@ async function importInto(
     map,
     siblings: () => (siblings ??= siblingsOf(client, name, input).catch(askAgain)),
     chose: (line) => options.omissions.note(CHOSEN, line),
+    repeated: (line) => options.omissions.note(REPEATED, line),
     level: levelOf(input).level,
   })
   const progress = new Progress(output)
-  const seen = new SeenKeys()
   const needed = CHARS_PER_VALUE_BYTE * client.sizes.valueBytesMax
   const entryCharsMax = Math.min(Math.max(needed, ENTRY_CHARS.min), ENTRY_CHARS.max)
   try {
-    await importAll(importer, entriesIn(file, { ...options, entryCharsMax }), (batch) => {
-      for (const { key, line } of batch) if (!seen.add(key)) options.omissions.note(REPEATED, line)
-      progress.show('imported', importer.written)
-    })
+    try {
+      for await (const batch of entriesIn(file, { ...options, entryCharsMax })) {
+        await importer.add(batch)
+        progress.show('imported', importer.written)
+      }
+    } finally {
+      // Entries before an error in the file are written first.
+      await importer.flush()
+    }
   } catch (error) {
     const done = `Imported before that: ${entryCount(importer.written)}.`
     const how =
@@ -120,10 +118,11 @@ async function importInto(
   const sentences = notes.map(
     ({ what, count, line }) => `${what} (${count === 1 ? '' : `${count}, from `}line ${line})`,
   )
-  if (notes.some(({ isLoss }) => isLoss)) throw new Failed(`${said}. Left out: ${sentences.join('; ')}.`, data)
-  output.print(data, said)
-  if (written + expired === 0) output.remark(`${file === '-' ? 'The input' : file} has no entries.`)
-  for (const sentence of sentences) output.remark(`Note: ${sentence}.`)
+  const losses = sentences.filter((_, at) => notes[at]?.isLoss)
+  if (losses.length === 0) output.print(data, said)
+  if (written + expired + losses.length === 0) output.remark(`${file === '-' ? 'The input' : file} has no entries.`)
+  for (const sentence of sentences) if (!losses.includes(sentence)) output.remark(`Note: ${sentence}.`)
+  if (losses.length > 0) throw new Failed(`${said}. Left out: ${losses.join('; ')}.`, data)
 }
 
 async function targetOf(client: Client, name: string, input: Input): Promise<Writable> {
@@ -131,22 +130,6 @@ async function targetOf(client: Client, name: string, input: Input): Promise<Wri
   const typed = await (type === undefined ? typedIn(client, name) : typedFor(client, name, type))
   if (typed !== undefined) return typedTarget(typed)
   return modeOf(input) === 'cp' ? client.map(name, { mode: 'cp' }) : client.map(name)
-}
-
-/** Entries before an error in the file are written first. */
-async function importAll(
-  importer: Importer,
-  entries: ReturnType<typeof entriesIn>,
-  step: (batch: readonly Incoming[]) => void,
-): Promise<void> {
-  try {
-    for await (const batch of entries) {
-      await importer.add(batch)
-      step(batch)
-    }
-  } finally {
-    await importer.flush()
-  }
 }
 
 /** The keyspace, if it keeps siblings. One that does not exist yet will, unless the flags ask for another kind. */

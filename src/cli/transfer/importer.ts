@@ -5,6 +5,9 @@ import { atLevel, type PutOptions } from '../../api/calls/call-options.ts'
 import type { MapSetOptions, ReplicatedMap } from '../../api/maps/map.ts'
 import { Batches } from './batches.ts'
 import type { Incoming, IncomingVersion } from './incoming.ts'
+import { SeenKeys } from './seen-keys.ts'
+
+type Entry = Incoming & { readonly replaces?: true }
 
 export interface Writable extends Pick<ReplicatedMap, 'has' | 'set' | 'delete'> {
   /** Whether a write has failed that may still take effect, and would then add to that of another import. */
@@ -17,12 +20,15 @@ export interface Target {
   readonly siblings: () => Promise<ApKeyspace | undefined>
   /** Told of each entry of whose siblings only the highest was written. */
   readonly chose: (line: number) => void
+  /** Told of each entry that has the key of an earlier one. */
+  readonly repeated: (line: number) => void
   readonly level: Level | undefined
 }
 
 export class Importer {
   readonly #target: Target
-  readonly #batches = new Batches<Incoming>(async (entry) => {
+  readonly #seen = new SeenKeys()
+  readonly #batches = new Batches<Entry>(async (entry) => {
     if (await this.#write(entry)) this.written++
     else this.expired++
   })
@@ -43,15 +49,20 @@ export class Importer {
       await this.#target.map.has(first.key).catch(() => {})
       this.hasBegun = true
     }
-    await this.#batches.add(entries)
+    await this.#batches.add(entries.map((entry) => (this.#seen.add(entry.key) ? entry : this.#repeated(entry))))
+  }
+
+  #repeated(entry: Incoming): Entry {
+    this.#target.repeated(entry.line)
+    return { ...entry, replaces: true }
   }
 
   flush(): Promise<void> {
     return this.#batches.flush()
   }
 
-  /** Whether anything was written. */
-  async #write({ key, line, versions }: Incoming): Promise<boolean> {
+  /** Whether a value was written. */
+  async #write({ key, line, versions, replaces }: Entry): Promise<boolean> {
     const { map, siblings, chose } = this.#target
     const nowMs = Date.now()
     const isLive = ({ expiresAtMs = Infinity }: IncomingVersion): boolean => expiresAtMs > nowMs
@@ -59,7 +70,10 @@ export class Importer {
     const last = versions.at(-1) as IncomingVersion
     const highest = isLive(last) ? last : { value: undefined }
     const kept = [...versions.slice(0, -1).filter(isLive), highest]
-    if (kept.every(({ value }) => value === undefined)) return false
+    if (kept.every(({ value }) => value === undefined)) {
+      if (replaces) await map.delete(key, this.#level())
+      return false
+    }
     const keyspace = kept.length > 1 ? await siblings() : undefined
     if (keyspace !== undefined) await this.#writeSiblings(keyspace, key, kept)
     else if (highest.value === undefined) await map.delete(key, this.#level())

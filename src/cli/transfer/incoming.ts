@@ -1,5 +1,7 @@
 /** The entries of an imported file, independent of its format. */
+import type { DecimalMark } from '../../core/base/number-text.ts'
 import { shown } from '../../core/base/shape.ts'
+import { keyTextOf } from './mongo-json.ts'
 import { faultAt } from '../../runtime/system/text-file.ts'
 
 /** One value of a key, or a delete that is concurrent with the other versions. */
@@ -20,10 +22,10 @@ export interface Incoming {
   readonly chars: number
 }
 
-export const FORMATS = ['json', 'object', 'csv', 'etcd', 'consul', 'dynamodb'] as const
+export const FORMATS = ['json', 'object', 'csv', 'dump', 'etcd', 'consul', 'dynamodb'] as const
 
 export interface ReadOptions {
-  /** Detected by default. `json` is lines or a list of objects, and `object` is one object of keys and values. */
+  /** Detected by default. `json` is lines or a list of objects, `object` is one object of keys and values, and `dump` the text of a database. */
   readonly format: (typeof FORMATS)[number] | undefined
   readonly encoding: string | undefined
   /** The size limit of a row, or of an element of a list. */
@@ -36,14 +38,14 @@ export interface ReadOptions {
   /** Columns that hold numbers, in a CSV file. */
   readonly numberColumns: readonly string[]
   /** The decimal mark of a CSV file, if it is known. */
-  readonly decimal: '.' | ',' | undefined
+  readonly decimal: DecimalMark | undefined
 }
 
 /** Counts the parts of a file that are not imported as one might expect, by message. */
 export class Omissions {
   readonly #found = new Map<string, { count: number; readonly line: number; readonly isLoss: boolean }>()
 
-  /** `isLoss`: an entry is missing, so the command fails in the end. */
+  /** `isLoss`: something of the file is missing in the keyspace, so the command fails in the end. */
   note(what: string, line: number, isLoss = false): void {
     const found = this.#found.get(what) ?? { count: 0, line, isLoss }
     found.count++
@@ -80,20 +82,6 @@ export async function* entriesOf<R>(
   }
 }
 
-/** The wrappers of MongoDB's Extended JSON that hold a text. */
-const WRAPPERS: ReadonlySet<string> = new Set(['$oid', '$uuid', '$numberInt', '$numberLong', '$numberDecimal', '$date'])
-
-/** mongoexport writes an id as `{"$oid":"65a1…"}`, and a UUID as binary data of subtype 4. */
-function unwrapped(part: unknown): unknown {
-  const [only, ...more] = typeof part === 'object' && part !== null ? Object.entries(part) : []
-  if (only === undefined || more.length > 0) return part
-  const [name, inner] = only as [string, { readonly base64?: unknown; readonly subType?: unknown } | null]
-  if (WRAPPERS.has(name)) return inner
-  if (name !== '$binary' || inner?.subType !== '04' || typeof inner.base64 !== 'string') return part
-  const digits = Buffer.from(inner.base64, 'base64').toString('hex')
-  return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
-}
-
 /** The key of an entry whose fields are known by name. Several fields are joined. */
 export function keyFrom(
   fields: ReadonlyMap<string, unknown>,
@@ -101,7 +89,7 @@ export function keyFrom(
   line: number,
 ): string {
   const parts = names.map((name, at) => {
-    const part = unwrapped(fields.get(name))
+    const part = keyTextOf(fields.get(name))
     if (part === undefined || part === '') throw faultAt(line, `${shown(name)} is missing, so it cannot be the key`)
     if (typeof part !== 'string' && typeof part !== 'number' && typeof part !== 'bigint') {
       throw faultAt(line, `${shown(name)} is neither a text nor a number, so it cannot be the key`)

@@ -1,4 +1,5 @@
 /** Reads entries in JSON: the lines of `quorate export` and of other programs, and the exports of other stores. */
+import { isUtf8 } from 'node:buffer'
 import { QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
@@ -8,7 +9,8 @@ import { faultAt, linesOf, type Line } from '../../runtime/system/text-file.ts'
 import { fieldsOf, partsOf, valuesOf, type JsonPart } from './json-elements.ts'
 import { isItem, itemOf } from './dynamo-item.ts'
 import { checkJsonSize, JSON_CHARS_MAX } from './json-size.ts'
-import { refuseDump, wrapperIn } from './other-stores.ts'
+import { relaxed } from './mongo-json.ts'
+import { FROM_ETCD, FROM_REDIS, refuseDump, wrapperIn } from './other-stores.ts'
 import { checkFirstValue, readAhead } from './sole-object.ts'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -53,7 +55,8 @@ function fieldEntries(text: AsyncIterable<string>, options: ReadOptions): AsyncG
   let isFirstGuess = options.format === undefined
   return entriesOf(fieldsOf(text, options.entryCharsMax), (part) => {
     const { field: key, line } = part
-    if (key === undefined || part.isElement) throw faultAt(line, 'this is a list, and not an object of keys and values')
+    if (key === undefined || part.isElement)
+      throw faultAt(line, `this is a list, and not an object of keys and values. For a dump of Redis, ${FROM_REDIS}`)
     const value = valueIn(part, parseValue)
     if (isFirstGuess) {
       checkFirstValue(value, line)
@@ -109,7 +112,7 @@ function etcdEntry(part: JsonPart, options: ReadOptions): Incoming | undefined {
     )
   }
   if (field === 'more' && text === 'true')
-    options.omissions.note('etcd has more keys than the file, which was made with --limit', line)
+    options.omissions.note('the keys of etcd beyond the --limit with which the file was made', line, true)
   return undefined
 }
 
@@ -132,7 +135,8 @@ function parsed(part: Line, parse: (text: string) => unknown): Fields {
 
 /** An object of another program, whole, under the key that is one of its fields. */
 function objectEntry(part: Line, options: ReadOptions): Incoming {
-  const value = parsed(part, parseValue)
+  const fields = parsed(part, parseValue)
+  const value = '_id' in fields ? (relaxed(fields) as Fields) : fields
   const key = keyFrom(new Map(Object.entries(value)), options, part.line)
   const wrapper = options.keyFields[0] === 'key' ? wrapperIn(value) : undefined
   if (wrapper !== undefined) options.omissions.note(`each object is stored whole, but looks like ${wrapper}`, part.line)
@@ -218,17 +222,16 @@ function bytesOf(base64: unknown): Buffer {
 }
 
 /** A pair of etcd or Consul: both write keys and values as bytes, in base64, except for the keys of Consul. */
-function pairOf(part: Line, store: 'etcd' | 'consul', { omissions }: ReadOptions): Incoming {
+function pairOf(part: Line, store: 'etcd' | 'consul', { omissions }: ReadOptions): Incoming | undefined {
   const { line } = part
   // Revisions and flags can have more digits than a number keeps, and are not imported.
   const fields = parsed(part, JSON.parse)
   checkFields(fields, PAIR_FIELDS[store], line)
-  if (fields['lease'])
-    omissions.note(
-      'leases of etcd are left out, so these keys do not expire. docs/operate/import-export.md has a script that keeps them',
-      line,
-    )
-  if (fields['flags']) omissions.note('flags of Consul are left out', line)
+  if (fields['lease']) {
+    omissions.note(`keys with a lease, whose end is not in the file: ${FROM_ETCD}`, line, true)
+    return undefined
+  }
+  if (fields['flags']) omissions.note('flags of Consul', line, true)
   const source = store === 'etcd' ? 'etcdctl get -w json' : 'consul kv export'
   const key = store === 'etcd' ? textOf(fields['key'], source, line) : fields['key']
   if (typeof key !== 'string') throw faultAt(line, `no entry as ${source} writes it: "key" is missing`)
@@ -246,11 +249,7 @@ function textOf(base64: unknown, source: string, line: number): string {
 function textOrBytes(base64: unknown, source: string, line: number): string | Uint8Array {
   try {
     const bytes = bytesOf(base64)
-    try {
-      return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
-    } catch {
-      return bytes
-    }
+    return isUtf8(bytes) ? bytes.toString() : bytes
   } catch {
     throw faultAt(line, `no entry as ${source} writes it: ${shown(base64)} is not base64`)
   }

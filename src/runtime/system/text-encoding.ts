@@ -1,13 +1,13 @@
-/** Decodes files and request bodies: UTF-8, or the UTF-16 that Windows programs write. */
+/** Decodes files and request bodies: UTF-8, or what their byte-order mark says. */
 
-/** The text without its byte-order mark. Throws a `TypeError` if the bytes are in neither encoding. */
+/** The text without its byte-order mark. Throws a `TypeError` if the bytes are not in that encoding. */
 export function decodeText(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes)
+  return decoderFor(bytes).decode(bytes)
 }
 
-/** Uses the byte-order mark. Without one, UTF-16 has a zero byte in its first character, which UTF-8 never has. */
-export function encodingOf([first, second]: Uint8Array): string {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined)) return 'utf-16be'
-  return 'utf-8'
+/** @param named the encoding of bytes without a mark */
+export function decoderFor([first, second, third]: Uint8Array, named = 'utf-8'): InstanceType<typeof TextDecoder> {
+  const isUtf8 = first === 0xef && second === 0xbb && third === 0xbf
+  const marked = first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : named
+  return new TextDecoder(isUtf8 ? 'utf-8' : marked, { fatal: true })
 }

@@ -2,7 +2,8 @@
 import { parse } from 'csv-parse/sync'
 import { invalid, withoutStack } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import { latenciesOfRows, type OnColumn, type Row } from './latency-table.ts'
+import { isLatency, millisecondsOf } from './latency-cell.ts'
+import { latenciesOfRows, type Row, type TableOptions } from './latency-table.ts'
 import type { Latencies, ReplicaLatencies } from './latencies.ts'
 import { parseProfile } from './profile-file.ts'
 import { ROW_CHARS_MAX, ROWS_MAX } from './file-limits.ts'
@@ -11,8 +12,6 @@ import { ROW_CHARS_MAX, ROWS_MAX } from './file-limits.ts'
 const SAMPLE_ROWS = 1_000
 const LENIENT = { record_delimiter: '\n', trim: true, relax_quotes: true, relax_column_count: true } as const
 const SEPARATORS = [';', '\t', ','] as const
-/** More digits in front are seconds since 1970, in a column of their own. */
-const DECIMAL_COMMA = /^"?[+-]?(?:\d{1,8}|\d{1,3}(?:[.'’ \u00a0\u202f]\d{3})+),\d+(?:e[+-]?\d+)?\s*[a-zµμ]*"?$/i
 /** As in the title `Latency, ms`. */
 const UNIT_BEHIND = /,\s*[nuµμm]?s(?:ec)?$/i
 
@@ -23,26 +22,27 @@ const UNIT_BEHIND = /,\s*[nuµμm]?s(?:ec)?$/i
  * - a JSON list of measured latencies, or of objects with a field for each;
  * - a column of measured latencies, or several with titles, separated by commas, semicolons or tabs.
  *
- * Numbers without a unit are milliseconds. One column is taken for round trips to a replica, `write` and `read` for
- * those of writes and reads; `w`, `a`, `r` and `s` are legs.
+ * Numbers without a unit are milliseconds. One column is taken for round trips to a replica, and so is one with the title
+ * `latency`. `write` and `read` are the round trips of writes and reads, and `w`, `a`, `r` and `s` are legs. A summary or a histogram
+ * is refused.
  *
  * @throws QuorateError `QUORATE_INVALID_OPTION` with the line or the field, and the reason.
  */
 export function parseLatencies(text: string, name?: string): Latencies | readonly ReplicaLatencies[] {
-  return readLatencies(text, name, () => {})
+  return readLatencies(text, name, {})
 }
 
-/** @internal As `parseLatencies`, and reports the columns that it takes. */
+/** @internal As `parseLatencies`, with what flags say about a table. */
 export function readLatencies(
   text: string,
   name: string | undefined,
-  onColumn: OnColumn,
+  options: TableOptions,
 ): Latencies | readonly ReplicaLatencies[] {
   const isJson = /^\s*[[{]/.test(text)
   const given = isJson ? jsonOf(text) : undefined
   if (isJson && !isMeasured(given)) return parseProfile(given, name)
   if (name !== undefined) throw invalid(`the file has no profiles by name, and ${JSON.stringify(name)} is asked for`)
-  return latenciesOfRows(isJson ? rowsOfList(given as readonly unknown[]) : rowsOfText(text), onColumn)
+  return latenciesOfRows(isJson ? rowsOfList(given as readonly unknown[]) : rowsOfText(text, options), options)
 }
 
 function jsonOf(text: string): unknown {
@@ -80,60 +80,67 @@ function rowsOfList(list: readonly unknown[]): Row[] {
 
 function cellText(cell: unknown): string {
   if (cell === undefined || cell === null) return ''
-  return typeof cell === 'string' ? cell : shown(cell)
+  return typeof cell === 'string' ? cell.trim() : shown(cell)
 }
 
 function isObject(item: unknown): item is Readonly<Record<string, unknown>> {
   return typeof item === 'object' && item !== null && !Array.isArray(item)
 }
 
-function rowsOfText(text: string): Row[] {
-  const filled: { readonly place: string; readonly row: string }[] = []
-  let [line, declared] = [0, undefined as string | undefined]
-  for (const [, row = ''] of text.matchAll(/([^\r\n]*)(?:\r\n?|\n|$)/g)) {
-    const place = `line ${++line}`
-    if (row.length > ROW_CHARS_MAX)
-      throw invalid(`${place}: the row has more than ${ROW_CHARS_MAX} characters, which is the limit`)
-    if (line > ROWS_MAX + 1)
-      throw invalid(`${place}: the file has more than ${ROWS_MAX} rows, which is the limit: keep a sample`)
-    // Spreadsheets may name the separator in a first line of its own.
-    if (line === 1) declared = /^"?sep=(.)"?$/.exec(row.trim())?.[1]
-    if (/[^\s;,]/.test(row) && (line > 1 || declared === undefined)) filled.push({ place, row })
-  }
-  const separator = declared ?? separatorIn(filled.slice(0, SAMPLE_ROWS).map(({ row }) => row)) ?? '\0'
-  const places = filled.map(({ place }) => place)
-  const table = filled.map(({ row }) => row).join('\n')
+function rowsOfText(text: string, { decimal }: TableOptions): Row[] {
+  const lines = text.split(/\r\n?|\n/, ROWS_MAX + 3)
+  if (lines.length > ROWS_MAX + 2)
+    throw invalid(`the file has more than ${ROWS_MAX} rows, which is the limit: keep a sample`)
+  const long = lines.findIndex((row) => row.length > ROW_CHARS_MAX)
+  if (long >= 0)
+    throw invalid(`line ${long + 1}: the row has more than ${ROW_CHARS_MAX} characters, which is the limit`)
+  // Spreadsheets may name the separator in a first line of its own.
+  const declared = /^"?sep=(.)"?$/.exec(lines[0]?.trim() ?? '')?.[1]
+  const delimiter = declared ?? separatorIn(lines, decimal !== undefined) ?? '\0'
   const rows: Row[] = []
-  const take = (cells: string[]): null => {
-    rows.push({ place: places[line] as string, cells })
-    line += cells.join().split('\n').length
+  const take = (cells: string[], { lines: line }: { readonly lines: number }): null => {
+    const isFilled = cells.some((cell) => /[^\s;,]/.test(cell)) && (line > 1 || declared === undefined)
+    if (isFilled) rows.push({ place: `line ${line}`, cells })
     return null
   }
-  line = 0
   try {
     // The parser makes an error for each row of another width than the first, also where it accepts the row.
-    withoutStack(() => parse(table, { ...LENIENT, delimiter: separator, on_record: take }))
+    withoutStack(() => parse(lines.join('\n'), { ...LENIENT, skip_empty_lines: true, delimiter, on_record: take }))
   } catch (error) {
-    throw invalid(`${places[line]}: ${(error as Error).message.replace(/:.*/s, '').toLowerCase()}`)
+    throw invalid(
+      `after ${rows.at(-1)?.place ?? 'line 0'}: ${(error as Error).message.replace(/:.*/s, '').toLowerCase()}`,
+    )
   }
   return rows
 }
 
 /**
- * The column separator, if there are several columns. Commas are decimals where each row has at most one, between
- * digits, unless the titles have one too or the rows begin with times.
+ * The column separator, if there are several columns. Throws if a comma or a space could be one, or part of a number.
+ *
+ * @param areNumbers whether a flag has said how the file writes its numbers
  */
-function separatorIn(rows: readonly string[]): string | undefined {
-  const separator = SEPARATORS.find((one) => rows.some((row) => widthOf(row, one) > 1))
-  if (separator !== ',') return separator
-  const others = rows.filter((row) => row.replace(UNIT_BEHIND, '').includes(',') && !DECIMAL_COMMA.test(row.trim()))
-  return others.length === 0 ? undefined : ','
-}
-
-function widthOf(row: string, delimiter: string): number {
-  try {
-    return row.includes(delimiter) ? (parse(row, { ...LENIENT, delimiter })[0]?.length ?? 0) : 1
-  } catch {
-    return 1
-  }
+function separatorIn(lines: readonly string[], areNumbers: boolean): string | undefined {
+  const rows = lines.filter((row) => /[^\s;,]/.test(row)).slice(0, SAMPLE_ROWS)
+  const bare = rows.map((row) =>
+    row
+      .replaceAll(/"[^"]*"/g, '')
+      .replace(UNIT_BEHIND, '')
+      .trim(),
+  )
+  const separator = SEPARATORS.find((one) => bare.some((row) => row.includes(one)))
+  const isOneNumber = (row: string): boolean =>
+    !/^\d{10}/.test(row) && (millisecondsOf(row, ',') !== undefined || (areNumbers && isLatency(row)))
+  if (separator !== undefined && (separator !== ',' || !bare.every((row) => !row.includes(',') || isOneNumber(row))))
+    return separator
+  const doubtful = rows.every((row) => /^\s*\d+,\d+\s*$/.test(row))
+    ? rows[0]
+    : rows.find((row) => /\d +\d/.test(row) && !/[^\s\d.,:+-]/.test(row))
+  if (doubtful === undefined || (areNumbers && isLatency(doubtful.trim()))) return undefined
+  const [mark, remedy] = doubtful.trim().includes(' ')
+    ? ['a space', 'separate them by commas, semicolons or tabs']
+    : ['a comma', 'give them titles']
+  const or = isLatency(doubtful.trim()) ? '. If each row is one number, name its decimal mark with --decimal' : ''
+  throw invalid(
+    `line ${lines.indexOf(doubtful) + 1}: ${shown(doubtful)} has ${mark} between digits. If those are columns, ${remedy}${or}`,
+  )
 }

@@ -140,12 +140,12 @@ test.for([
 
 test.for([
   ['[1,\n{"key":"a","value":"b"},[2],null]', ['3 from line 1: elements that are not objects']],
-  ['[{"key":"a","flags":7,"value":"Yg=="}]', ['1 from line 1: flags of Consul are left out']],
+  ['[{"key":"a","flags":7,"value":"Yg=="}]', ['1 from line 1: flags of Consul']],
   [
-    '{"kvs":[{"key":"YQ==","value":"Yg==","lease":2868127417790673418}],"more":true}',
+    '{"kvs":[{"key":"YQ==","value":"Yg=="},{"key":"Yg==","lease":2868127417790673418}],"more":true}',
     [
-      '1 from line 1: leases of etcd are left out, so these keys do not expire. docs/operate/import-export.md has a script that keeps them',
-      '1 from line 1: etcd has more keys than the file, which was made with --limit',
+      '1 from line 1: keys with a lease, whose end is not in the file: copy the keys of the running etcd with examples/migrate/etcd.mjs',
+      '1 from line 1: the keys of etcd beyond the --limit with which the file was made',
     ],
   ],
 ] as const)('what is left out of %s: is counted', async ([text, notes]) => {

@@ -8,8 +8,7 @@ const REDIS = '{"db":0,"key":"s","ttl":3600,"type":"string","value":"x","size":1
 test.for([
   ['titles in capitals', 'Key,Value\r\na,x\r\n', { a: 'x' }, undefined],
   ['an export of objects with a field Value', 'key,Value,*:json\na,x,\n', { a: { Value: 'x' } }, undefined],
-  ['NULL of PostgreSQL', 'key\tn\tm\na\t\\N\tx\n', { a: { m: 'x' } }, /NULL of PostgreSQL/],
-  ['escapes of PostgreSQL', 'key\tvalue\na\tx\\ny\n', { a: 'x\\ny' }, /FORMAT csv/],
+  ['apostrophes of another program', "key,value\n'+49 30,'=x\n", { "'+49 30": "'=x" }, undefined],
   ['an export with the text \\N', 'key,value,*:json\na,\\N,\nkey,value,\n', { a: '\\N', key: 'value' }, undefined],
   [
     'a repeated header',
@@ -20,7 +19,7 @@ test.for([
   ['a second header in another order', 'key,n,m\na,1,\nn,m,Key\n2,,b\n', { a: { n: '1' }, b: { n: '2' } }, /repeat/],
   ['an entry of the two titles', 'key,value\nvalue,key\nb,2\n', { value: 'key', b: '2' }, /resemble the titles/],
   ['a list of words with its title', 'key\nkey\nKey\n', { key: {}, Key: {} }, /resemble the titles/],
-  ['\\N with and without quotes', 'key,n,m\n"\\N",\\N,"\\N"\n', { '\\N': { m: '\\N' } }, /NULL of PostgreSQL/],
+  ['\\N in quotes', 'key,n,m\n"\\N",,"\\N"\n', { '\\N': { m: '\\N' } }, undefined],
   ['two exports', 'key,n:number,*:json\na,1,\nkey,value,*:json\nb,y,\n', { a: { n: 1 }, b: 'y' }, /repeat/],
   ['a key that is named key', 'key,value\nkey,x\n', { key: 'x' }, undefined],
   ['one object', '{"alice":5,"bob":[1,{"c":"}"}]}\n', { alice: 5, bob: [1, { c: '}' }] }, /one object/],
@@ -64,9 +63,10 @@ test.for([
 
 test.for([
   ['lines of objects', `{"name":"${'x'.repeat(300_000)}"}\n{"name":"b"}\n`, /name it with --key/],
+  ['JSON below a comment', '// May\n{"key":"a","value":1}', /no JSON, which begins in line 2/],
   ['one record', '{"name":"a","_id":1}', /--key _id/],
   ['a cut-off object', '{"a":1,"b":', /cut off/],
-  ['redis-dump', REDIS, /dump of Redis: .* has a script/],
+  ['redis-dump', REDIS, /dump of Redis: .*examples\/migrate\/redis.mjs/],
   ['redis-dump-load', '{"s":{"type":"string","value":"x","ttl":5}}', /dump of Redis/],
   ['commands of Redis', '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nx\r\n', /commands of Redis/],
   ['a snapshot of Redis', 'REDIS0011 and more bytes', /snapshot of Redis/],
@@ -84,4 +84,47 @@ test.for([
 
 test('a dump of Redis with --key: is stored whole, with a note', async () => {
   expect((await read(REDIS, { key: ['key'] })).notes?.join()).toMatch(/stored whole.*dump of Redis/)
+})
+
+test.for([
+  ['\\N', 'a\t\\N\n', { a: '' }, { a: '\\N' }],
+  ['an escape', 'a\tx\\ny\\\\n\n', { a: 'x\ny\\n' }, { a: 'x\\ny\\\\n' }],
+  ['a quoted cell', 'a\t"Heroes"\n', { a: '"Heroes"' }, { a: 'Heroes' }],
+  ['quotes in two rows', 'a\t"open\nb\t27 inch"\n', { a: '"open', b: '27 inch"' }, { a: 'open\nb\t27 inch' }],
+] as const)(
+  'tabs and %s: the file is refused until a flag says whether it is a dump or CSV',
+  async ([, rows, dump, csv]) => {
+    const text = `key\tvalue\n${rows}`
+    expect(await read(text)).toMatchObject({
+      lines: [],
+      problem: expect.stringMatching(/^line 2: .*--format csv.*--format dump/) as string,
+    })
+    expect((await read(text, { format: 'dump' })).entries).toEqual(dump)
+    expect((await read(text, { format: 'csv' })).entries).toEqual(csv)
+  },
+)
+
+test('mongoexport in its canonical format: gives the keys, numbers and dates of its default one', async () => {
+  const canonical = {
+    _id: { $date: { $numberLong: '1577836800500' } },
+    n: [{ $numberInt: '1' }, { $numberDouble: '2.5' }],
+    at: { $date: { $numberLong: '1577836800000' } },
+  }
+  const relaxed = { _id: { $date: '2020-01-01T00:00:00.5Z' }, n: [1, 2.5], at: { $date: '2020-01-01T00:00:00Z' } }
+  for (const document of [canonical, relaxed])
+    expect((await read(JSON.stringify(document), { key: ['_id'] })).entries).toEqual({
+      '2020-01-01T00:00:00.5Z': relaxed,
+    })
+})
+
+test('UTF-16 without a byte-order mark: is refused with the flag that reads it', async () => {
+  const bytes = Buffer.from('key,value\na,ä\n', 'utf16le')
+  expect((await read(bytes)).problem).toContain('--encoding utf-16le')
+  expect((await read(bytes, { encoding: 'utf-16le' })).entries).toEqual({ a: 'ä' })
+})
+
+test('windows-1252: has the euro sign', async () => {
+  expect((await read(Buffer.from('key,value\na,\u0080\n', 'latin1'), { encoding: 'windows-1252' })).entries).toEqual({
+    a: '€',
+  })
 })

@@ -1,4 +1,4 @@
-/** Bytes as text: UTF-8 and UTF-16, with a byte-order mark and without. */
+/** Bytes as text: UTF-8, and UTF-16 with a byte-order mark. */
 import { expect, test } from 'vitest'
 import { decodeText } from '../../../../src/runtime/system/text-encoding.ts'
 import { inOneWorld } from '../../../support/virtual-world.ts'
@@ -14,8 +14,6 @@ test.for([
   ['UTF-8 with a mark', Buffer.from(`\ufeff${TEXT}`)],
   ['UTF-16 of Windows', Buffer.concat([Buffer.of(0xff, 0xfe), little])],
   ['UTF-16 in the other order', Buffer.concat([Buffer.of(0xfe, 0xff), big])],
-  ['UTF-16 without a mark', little],
-  ['UTF-16 in the other order without a mark', big],
 ] as const)('%s: is read', ([, bytes]) => {
   expect(decodeText(bytes)).toBe(TEXT)
 })
