@@ -245,9 +245,11 @@ export class CpKeyspace<V = unknown> {
   #checkTransaction(given: readonly string[]): readonly string[] {
     const keys = checkKeys(given)
     for (const key of keys) checkKey(key, this.#config.limits)
-    if (keys.length === 0 || keys.length > TRANSACTION_KEYS_MAX || new Set(keys).size !== keys.length) {
+    if (keys.length === 0 || keys.length > TRANSACTION_KEYS_MAX) {
       throw invalid(`a transaction has ${keys.length} keys: use 1 to ${TRANSACTION_KEYS_MAX} distinct keys`)
     }
+    const twice = keys.find((key, at) => keys.indexOf(key) < at)
+    if (twice !== undefined) throw invalid(`a transaction has the key ${shown(twice)} twice: use distinct keys`)
     return keys
   }
 
