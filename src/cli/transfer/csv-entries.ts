@@ -80,7 +80,7 @@ interface CsvForm {
   readonly delimiter: string
   /** Whether a space follows each delimiter. */
   readonly isSpaced: boolean
-  /** Whether it is the text of a database, with tabs. A quote is then an ordinary character. */
+  /** Whether it is the text of a database, without quoted titles. A quote is then an ordinary character. */
   readonly hasEscapes: boolean
 }
 
@@ -89,7 +89,7 @@ async function formOf(head: string, titles: Titles, isDump: boolean): Promise<Cs
   let best: (CsvForm & { readonly cells: number }) | undefined
   let widest: Row | undefined
   for (const delimiter of DELIMITERS) {
-    const form = { delimiter, isSpaced: false, hasEscapes: isDump && delimiter === '\t' }
+    const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"') }
     const rows = await firstRows(head, form)
     const found = rows.find(({ cells }) => titles.areIn(cells))?.cells ?? []
     if (found.length > (best?.cells ?? 0)) {
@@ -139,6 +139,7 @@ async function* rowsOf(
     ltrim: isSpaced,
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
+    skip_empty_lines: true,
     raw: true,
   })
   let rows: Row[] = []
@@ -147,7 +148,9 @@ async function* rowsOf(
   let chars = 0
   parser.on('data', ({ record: cells, raw }: { readonly record: readonly string[]; readonly raw: string }) => {
     chars = 0
-    rows.push({ line, cells, raw })
+    const text = raw.replace(/^[\r\n]+/, '')
+    line += raw.length - text.length
+    rows.push({ line, cells, raw: text })
     line += 1 + cells.reduce((lines, cell) => lines + newlinesIn(cell), 0)
   })
   const ended = new Promise<void>((resolve, reject) => parser.once('end', resolve).once('error', reject))
@@ -170,7 +173,8 @@ async function* rowsOf(
   } catch (error) {
     yield rows
     if (error instanceof QuorateError) throw error
-    throw faultAt(line, problemOf(error as CsvError) + (delimiter === '\t' ? `; ${IF_DUMP}` : ''))
+    const skipped = /^[\r\n]*/.exec(String((error as CsvError)['raw'] ?? ''))?.[0].length ?? 0
+    throw faultAt(line + skipped, problemOf(error as CsvError) + (delimiter === '\t' ? `; ${IF_DUMP}` : ''))
   }
   yield rows
 }
@@ -242,7 +246,7 @@ class Table {
   entryOf(row: Row): Incoming {
     const { line } = row
     if (this.#mayBeDump) this.#checkIsNoDump(row)
-    const cells = this.#options.format === 'dump' ? row.cells.map((cell) => this.#unescaped(cell)) : row.cells
+    const cells = this.#options.format === 'dump' ? row.cells.map((cell) => this.#unescaped(cell, line)) : row.cells
     const columns = this.#columns
     if (cells.length < columns.length) {
       throw faultAt(
@@ -281,15 +285,21 @@ class Table {
     )
       throw twoWays(NULL_CELL)
     if (this.#options.delimiter !== '\t') return
-    if (raw.search(ESCAPE) >= 0) throw twoWays('a backslash')
+    if (raw.search(ESCAPE) >= 0 || cells.some((cell) => cell.endsWith('\\'))) throw twoWays('a backslash')
     // Doubled quotes, and tabs or line ends that would not make whole rows, come only from a writer of CSV.
     const isRow = (text: string): boolean => text === '' || text.split('\t').length === this.#columns.length
     if (raw.includes('"') && !raw.includes('""') && raw.split(/[\r\n]/).every(isRow)) throw twoWays('a quote')
   }
 
-  #unescaped(cell: string): string {
+  #unescaped(cell: string, line: number): string {
     if (cell === NULL_CELL) return ''
-    return this.#options.hasEscapes ? cell.replaceAll(ESCAPE, (_, char: string) => ESCAPED[char] ?? char) : cell
+    if (!this.#options.hasEscapes) return cell
+    if (cell.replaceAll(ESCAPE, '').endsWith('\\'))
+      throw faultAt(
+        line,
+        'a backslash escapes a separator or a line end: export the table as CSV, or with mysql --batch',
+      )
+    return cell.replaceAll(ESCAPE, (_, char: string) => ESCAPED[char] ?? char)
   }
 
   #textOf(cell: string): string {

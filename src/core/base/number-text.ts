@@ -3,10 +3,10 @@
 export const DECIMAL_MARKS = ['.', ','] as const
 export type DecimalMark = (typeof DECIMAL_MARKS)[number]
 
-/** Groups of three digits are separated by the other mark, a space or an apostrophe. */
+/** Groups of three digits are separated by the other mark, or else by spaces or apostrophes. */
 const NUMBERS = {
-  '.': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:[,\s'’]\d{3})+)(?:\.(\d+))?(e[-+]?\d+)?$/i,
-  ',': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:[.\s'’]\d{3})+)(?:,(\d+))?(e[-+]?\d+)?$/i,
+  '.': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:(?:,\d{3})+|(?:[\s'’]\d{3})+))(?:\.(\d+))?(e[-+]?\d+)?$/i,
+  ',': /^([-+−]?)(\d*|[1-9]\d{0,2}(?:(?:\.\d{3})+|(?:[\s'’]\d{3})+))(?:,(\d+))?(e[-+]?\d+)?$/i,
 } as const
 
 /** The number in the notation of JSON, with all its digits; `undefined` if the text is none with this decimal mark. */

@@ -11,6 +11,7 @@ import { ROW_CHARS_MAX, ROWS_MAX } from './file-limits.ts'
 /** The first rows decide the column separator. */
 const SAMPLE_ROWS = 1_000
 const LENIENT = { record_delimiter: '\n', trim: true, relax_quotes: true, relax_column_count: true } as const
+const FILLED = /[^\s;,]/
 const SEPARATORS = [';', '\t', ','] as const
 /** As in the title `Latency, ms`. */
 const UNIT_BEHIND = /,\s*[nuµμm]?s(?:ec)?$/i
@@ -99,13 +100,20 @@ function rowsOfText(text: string, { decimal }: TableOptions): Row[] {
   const delimiter = declared ?? separatorIn(lines, decimal !== undefined) ?? '\0'
   const rows: Row[] = []
   const take = (cells: string[], { lines: line }: { readonly lines: number }): null => {
-    const isFilled = cells.some((cell) => /[^\s;,]/.test(cell)) && (line > 1 || declared === undefined)
+    const isFilled = cells.some((cell) => FILLED.test(cell)) && (line > 1 || declared === undefined)
     if (isFilled) rows.push({ place: `line ${line}`, cells })
     return null
   }
   try {
     // The parser makes an error for each row of another width than the first, also where it accepts the row.
-    withoutStack(() => parse(lines.join('\n'), { ...LENIENT, skip_empty_lines: true, delimiter, on_record: take }))
+    withoutStack(() =>
+      parse(lines.map((row) => (FILLED.test(row) ? row : '')).join('\n'), {
+        ...LENIENT,
+        skip_empty_lines: true,
+        delimiter,
+        on_record: take,
+      }),
+    )
   } catch (error) {
     throw invalid(
       `after ${rows.at(-1)?.place ?? 'line 0'}: ${(error as Error).message.replace(/:.*/s, '').toLowerCase()}`,
@@ -120,7 +128,11 @@ function rowsOfText(text: string, { decimal }: TableOptions): Row[] {
  * @param areNumbers whether a flag has said how the file writes its numbers
  */
 function separatorIn(lines: readonly string[], areNumbers: boolean): string | undefined {
-  const rows = lines.filter((row) => /[^\s;,]/.test(row)).slice(0, SAMPLE_ROWS)
+  const sample = lines.filter((row) => FILLED.test(row)).slice(0, SAMPLE_ROWS)
+  // What stands above the title of a single column says nothing about it.
+  const begin = sample.findIndex((row) => isLatency(row.trim()))
+  const isTitled = begin > 0 && !/[;\t,]/.test((sample[begin - 1] as string).replace(UNIT_BEHIND, ''))
+  const rows = isTitled ? sample.slice(begin) : sample
   const bare = rows.map((row) =>
     row
       .replaceAll(/"[^"]*"/g, '')
@@ -129,12 +141,13 @@ function separatorIn(lines: readonly string[], areNumbers: boolean): string | un
   )
   const separator = SEPARATORS.find((one) => bare.some((row) => row.includes(one)))
   const isOneNumber = (row: string): boolean =>
-    !/^\d{10}/.test(row) && (millisecondsOf(row, ',') !== undefined || (areNumbers && isLatency(row)))
+    !/^\d{10}/.test(row) && (millisecondsOf(row, ',') !== undefined || ((areNumbers || isTitled) && isLatency(row)))
   if (separator !== undefined && (separator !== ',' || !bare.every((row) => !row.includes(',') || isOneNumber(row))))
     return separator
-  const doubtful = rows.every((row) => /^\s*\d+,\d+\s*$/.test(row))
-    ? rows[0]
-    : rows.find((row) => /\d +\d/.test(row) && !/[^\s\d.,:+-]/.test(row))
+  const doubtful =
+    !isTitled && rows.every((row) => /^\s*\d+,\d+\s*$/.test(row))
+      ? rows[0]
+      : rows.find((row) => /\d +\d/.test(row) && !/[^\s\d.,:+-]/.test(row))
   if (doubtful === undefined || (areNumbers && isLatency(doubtful.trim()))) return undefined
   const [mark, remedy] = doubtful.trim().includes(' ')
     ? ['a space', 'separate them by commas, semicolons or tabs']

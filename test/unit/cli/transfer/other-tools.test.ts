@@ -128,3 +128,18 @@ test('windows-1252: has the euro sign', async () => {
     a: '€',
   })
 })
+
+test.for([
+  ['key|value\na|"x"\\n\n', { entries: { a: '"x"\n' }, problem: undefined }],
+  ['"key","value"\n"a",\\N\n', { entries: { a: '' }, problem: undefined }],
+  [
+    'key\tvalue\na\tx\\\ny\\\tz\n',
+    { entries: {}, problem: expect.stringMatching(/^line 2: a backslash escapes/) as string },
+  ],
+] as const)('the dump %j', async ([text, found]) => {
+  expect(await read(text, { format: 'dump' })).toMatchObject(found)
+})
+
+test.for(['\n', '\r\n', '\r'])('empty lines that end with %j: count as lines', async (end) => {
+  expect((await read(['', 'key,value', '', '', 'a,1', 'b,2', '', 'c,3'].join(end))).lines).toEqual([5, 6, 8])
+})
