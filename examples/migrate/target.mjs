@@ -31,8 +31,11 @@ export async function migrate(example, copyAll) {
     console.error(`Usage: node ${process.argv[1]} ${example} MAP`)
     process.exit(2)
   }
-  const store = await open()
-  const map = store.map(name)
+  const opened = open().then((store) => ({ store, map: store.map(name) }))
+  const { store, map } = await opened.catch((error) => {
+    console.error(`copied nothing: ${error.message}`)
+    process.exit(1)
+  })
   let [copied, leftOut] = [0, 0]
 
   /** @type {Copy} */
@@ -46,7 +49,7 @@ export async function migrate(example, copyAll) {
       copied++
     } catch (error) {
       leftOut++
-      const shown = isUtf8(key) ? JSON.stringify(key.toString()) : `0x${key.toString('hex')}`
+      const shown = isUtf8(key) ? JSON.stringify(key.toString().slice(0, 200)) : `0x${key.toString('hex')}`
       console.error(`not copied: ${shown}: ${/** @type {Error} */ (error).message}`)
     }
   }

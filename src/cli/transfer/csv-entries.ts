@@ -110,7 +110,7 @@ async function formOf(head: string, titles: Titles, isDump: boolean): Promise<Cs
   const wanted = titles.key.map((name) => shown(name)).join(' and ')
   throw faultAt(
     widest?.line ?? 1,
-    `no column has the title ${wanted}. Name the column with the key by --key; found: ${there}`,
+    `no column has the title ${wanted}. Add a header if there is none, or name the column with the key by --key; found: ${there}`,
   )
 }
 
@@ -293,11 +293,11 @@ class Table {
 
   #unescaped(cell: string, line: number): string {
     if (cell === NULL_CELL) return ''
-    if (!this.#options.hasEscapes) return cell
-    if (cell.replaceAll(ESCAPE, '').endsWith('\\'))
+    const isUnreadable = this.#options.hasEscapes ? cell.replaceAll(ESCAPE, '').endsWith('\\') : cell.includes('\\')
+    if (isUnreadable)
       throw faultAt(
         line,
-        'a backslash escapes a separator or a line end: export the table as CSV, or with mysql --batch',
+        'a backslash escapes a separator, a line end or a part of a quoted cell: export the table as CSV, or with mysql --batch',
       )
     return cell.replaceAll(ESCAPE, (_, char: string) => ESCAPED[char] ?? char)
   }

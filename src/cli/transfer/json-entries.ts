@@ -233,16 +233,14 @@ function pairOf(part: Line, store: 'etcd' | 'consul', { omissions }: ReadOptions
   }
   if (fields['flags']) omissions.note('flags of Consul', line, true)
   const source = store === 'etcd' ? 'etcdctl get -w json' : 'consul kv export'
-  const key = store === 'etcd' ? textOf(fields['key'], source, line) : fields['key']
+  const key = store === 'etcd' ? textOrBytes(fields['key'], source, line) : fields['key']
+  if (key instanceof Uint8Array) {
+    omissions.note('keys that are not UTF-8', line, true)
+    return undefined
+  }
   if (typeof key !== 'string') throw faultAt(line, `no entry as ${source} writes it: "key" is missing`)
   // Both omit an empty value, or write null for it.
   return { line, key, versions: [{ value: textOrBytes(fields['value'] ?? '', source, line) }], chars: part.text.length }
-}
-
-function textOf(base64: unknown, source: string, line: number): string {
-  const text = textOrBytes(base64, source, line)
-  if (typeof text === 'string') return text
-  throw faultAt(line, 'the key is not in UTF-8, and keys are texts')
 }
 
 /** Valid UTF-8 becomes a string, and other bytes stay bytes. */

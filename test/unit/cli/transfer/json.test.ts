@@ -41,7 +41,9 @@ test('etcdctl get -w json: keys and values are decoded, and bytes stay bytes', a
   expect(await read(spaced)).toMatchObject({ entries, lines: [3, 10, 14], problem: undefined })
   const cut = await read(text.slice(0, text.indexOf('"version"')))
   expect(cut.problem).toMatch(/^line 1: the file ends before its JSON does/)
-  expect((await read(`{"kvs":[{"key":"${base64(Uint8Array.of(255))}"}]}`)).problem).toMatch(/^line 1: the key is not/)
+  expect((await read(`{"kvs":[{"key":"${base64(Uint8Array.of(255))}"}]}`)).notes).toEqual([
+    '1 from line 1: keys that are not UTF-8',
+  ])
 })
 
 test('consul kv export: keys are texts, values are decoded', async () => {

@@ -136,6 +136,10 @@ test.for([
     'key\tvalue\na\tx\\\ny\\\tz\n',
     { entries: {}, problem: expect.stringMatching(/^line 2: a backslash escapes/) as string },
   ],
+  [
+    '"key","value"\n"a","C:\\\\new"\n',
+    { entries: {}, problem: expect.stringMatching(/^line 2: a backslash escapes/) as string },
+  ],
 ] as const)('the dump %j', async ([text, found]) => {
   expect(await read(text, { format: 'dump' })).toMatchObject(found)
 })
