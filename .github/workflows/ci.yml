@@ -16,8 +16,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The oldest release that the tools run on, and the newest.
-        node: ['20.19.0', latest]
+        # The oldest line that quorate runs on, and the newest release.
+        node: ['26', latest]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
@@ -29,8 +29,6 @@ jobs:
           promtool --version
           chromium --version
       - run: .ci/run
-        env:
-          OWN_NODE: '1'
 
   elsewhere:
     name: npm test on ${{ matrix.os }}
@@ -44,6 +42,6 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: lts/*
+          node-version: '26'
       - run: npm ci
       - run: npm test

@@ -1,10 +1,10 @@
 # An image of `quorate serve`. In a clone: docker build --file examples/deploy/Dockerfile --tag quorate:local .
-FROM node:22-slim AS package
+FROM node:26-slim AS package
 WORKDIR /source
 COPY . .
 RUN npm ci && npm pack --pack-destination /tmp
 
-FROM node:22-slim
+FROM node:26-slim
 WORKDIR /app
 COPY --from=package /tmp/quorate-*.tgz ./
 # A new volume gets the owner of /data. 1000 is the user `node`, as a number so that Kubernetes can check runAsNonRoot.

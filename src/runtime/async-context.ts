@@ -11,8 +11,8 @@ import { AsyncResource } from 'node:async_hooks'
 import { currentSystem, type System } from './host-system.ts'
 
 const TYPE = 'quorate'
-/** The symbols under which a resource keeps its stores: one for each storage up to Node.js 22, and one for all since 24. */
-const STORES: ReadonlySet<unknown> = new Set(['kResourceStore', 'context_frame'])
+/** The symbol under which a resource keeps its stores. */
+const STORES = 'context_frame'
 
 /**
  * Node.js has no call that leaves all contexts. A resource has the one in which this module is loaded, which is a request's
@@ -21,7 +21,7 @@ const STORES: ReadonlySet<unknown> = new Set(['kResourceStore', 'context_frame']
 function emptyResource(): AsyncResource {
   const resource = new AsyncResource(TYPE)
   for (const symbol of Object.getOwnPropertySymbols(resource)) {
-    if (STORES.has(symbol.description)) Reflect.set(resource, symbol, undefined)
+    if (symbol.description === STORES) Reflect.set(resource, symbol, undefined)
   }
   return resource
 }

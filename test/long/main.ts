@@ -14,7 +14,7 @@ const command: Command = {
   summary: 'Run the tests that are too long for .ci/run.',
   positionals: [],
   options: { part: { value: 'NAME', multiple: true, help: 'run only this part; all by default' } },
-  notes: `On two cores with Node.js 24, coverage takes almost half an hour, and each other part up to about 20 minutes.
+  notes: `On two cores, coverage takes almost half an hour, and each other part up to about 20 minutes.
 A red part does not skip the others.
 
 ${columns(Object.entries(PARTS).map(([name, { has }]) => [name, has]))}`,

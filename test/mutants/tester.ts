@@ -34,7 +34,7 @@ export interface Outcome {
 const TESTS = fileURLToPath(new URL('..', import.meta.url))
 const SOURCE = path.join(TESTS, '..', 'src')
 
-const vitest = await createVitest('test', {
+const vitest = await createVitest({
   config: path.join(TESTS, 'vitest.config.ts'),
   mode: process.argv[2] as string,
   watch: false,

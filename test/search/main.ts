@@ -91,7 +91,7 @@ async function poolIn(folder: string, size: number): Promise<Pool> {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
   })
   return {
     module: 'worker',

@@ -4,28 +4,15 @@
  * `PROPERTY_SEED` draws other examples; `PROPERTY_RUNS` multiplies how many.
  */
 import path from 'node:path'
-import { assert, type IRawProperty, type Parameters } from 'fast-check'
+import { assert, type Parameters, type Property } from 'fast-check'
 import { expect } from 'vitest'
 
 const SEED = Number(process.env['PROPERTY_SEED'] ?? 20_071_014)
 const RUNS = Number(process.env['PROPERTY_RUNS'] ?? 1)
 
-/** Throws with the smallest counterexample and a command that replays it when `property` does not hold. */
-export function holds<Example>(
-  property: IRawProperty<Example, false>,
-  options: Omit<Parameters<Example>, 'seed'> = {},
-): void {
-  const replay = replayOf()
-  try {
-    assert(property, given(options))
-  } catch (error) {
-    throw failure(error, replay)
-  }
-}
-
-/** `holds` for a property that waits. */
-export async function holdsAsync<Example>(
-  property: IRawProperty<Example, true>,
+/** Rejects with the smallest counterexample and a command that replays it when `property` does not hold. */
+export async function holds<Example>(
+  property: Property<Example>,
   options: Omit<Parameters<Example>, 'seed'> = {},
 ): Promise<void> {
   const replay = replayOf()

@@ -4,7 +4,7 @@ import { ERROR_KINDS, isBare, isFieldless, TYPED_ARRAY_KINDS } from './value-kin
 
 /** The same value in this realm. `undefined` for anything else, such as an instance of a subclass. */
 export function ofThisRealm(value: object): object | undefined {
-  if (types.isNativeError(value)) return errorOf(value)
+  if (Error.isError(value)) return errorOf(value)
   if (types.isRegExp(value)) {
     const isUnmodified = isOf(RegExp, value) && value.lastIndex === 0 && Reflect.ownKeys(value).length === 1
     return isUnmodified ? new RegExp(value.source, value.flags) : undefined

@@ -56,7 +56,7 @@ const ERRORS: ReadonlyMap<unknown, string> = new Map(ERROR_KINDS.map((kind) => [
 /** Whether an error has a built-in class and no added fields, such as those of system errors. */
 export function isPlainError(value: object, prototype: unknown): value is Error {
   const name = ERRORS.get(prototype)
-  return types.isNativeError(value) && name === value.name && typeof value.message === 'string' && isFieldless(value)
+  return Error.isError(value) && name === value.name && typeof value.message === 'string' && isFieldless(value)
 }
 
 /** Whether an object has no enumerable own properties. */
@@ -101,7 +101,7 @@ export function whyNotStored(value: object): string {
   const name = nameOf(value)
   if (types.isPromise(value)) return 'a promise: await it first'
   if (types.isBoxedPrimitive(value)) return `an object around a primitive (${name}): store its valueOf()`
-  if (value instanceof Error || types.isNativeError(value)) {
+  if (value instanceof Error || Error.isError(value)) {
     return `an error with a class or fields of its own (${name}): store a plain object with what you need of it`
   }
   if (types.isRegExp(value) && value.lastIndex !== 0) return 'an expression with a lastIndex: set it to 0'

@@ -26,7 +26,7 @@ export const PLAY_GROUP = 'explorer'
 export function obeySupervisor(node: Pick<Node, 'campaign'>): void {
   process.on('message', (message: SupervisorMessage) => {
     if (message.kind === 'campaign') node.campaign(message.group)
-    else if (process.connected) process.disconnect()
+    else if (process.connected) process.disconnect?.()
   })
 }
 

@@ -148,9 +148,9 @@ async function* rowsOf(
   let chars = 0
   parser.on('data', ({ record: cells, raw }: { readonly record: readonly string[]; readonly raw: string }) => {
     chars = 0
-    const text = raw.replace(/^[\r\n]+/, '')
-    line += raw.length - text.length
-    rows.push({ line, cells, raw: text })
+    const own = raw.replace(/^[\r\n]+/, '')
+    line += raw.length - own.length
+    rows.push({ line, cells, raw: own })
     line += 1 + cells.reduce((lines, cell) => lines + newlinesIn(cell), 0)
   })
   const ended = new Promise<void>((resolve, reject) => parser.once('end', resolve).once('error', reject))
@@ -173,7 +173,7 @@ async function* rowsOf(
   } catch (error) {
     yield rows
     if (error instanceof QuorateError) throw error
-    const skipped = /^[\r\n]*/.exec(String((error as CsvError)['raw'] ?? ''))?.[0].length ?? 0
+    const skipped = /^[\r\n]*/.exec(((error as CsvError)['raw'] as string | undefined) ?? '')?.[0].length ?? 0
     throw faultAt(line + skipped, problemOf(error as CsvError) + (delimiter === '\t' ? `; ${IF_DUMP}` : ''))
   }
   yield rows

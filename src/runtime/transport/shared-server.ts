@@ -16,7 +16,7 @@ import type { SharedServer } from './transport.ts'
 export type TakeUpgrade = (request: IncomingMessage, socket: Socket, head: Buffer) => void
 export type TakeRequest = (request: IncomingMessage, response: ServerResponse) => void
 
-/** Since Node 22.21 and 24.9: whether a request is an upgrade. */
+/** Whether a request is an upgrade. Not every runtime has it. */
 interface ChoosesUpgrades {
   shouldUpgradeCallback?: (request: IncomingMessage) => boolean
 }
@@ -127,7 +127,7 @@ class Claims {
   }
 
   get #hasOtherListeners(): boolean {
-    return this.#server.listeners('upgrade').some((listener) => listener !== this.#takeUpgrade)
+    return this.#server.listeners('upgrade').some((listener) => !Object.is(listener, this.#takeUpgrade))
   }
 }
 

@@ -88,7 +88,7 @@ export class Handles {
     const result = call(given.map((one) => (typeof one === 'function' ? this.#inService(one as Method) : one)))
     if (isThenable(result))
       return this.#awaited(result, OWN_KEYSPACE.test(label) ? undefined : this.#observer.timeline?.call(title, given))
-    if (result instanceof EventEmitter) return this.#seat(result as EventEmitter, `${label}${String(given[0])}`)
+    if (result instanceof EventEmitter) return this.#seat(result, `${label}${String(given[0])}`)
     const isIterator =
       typeof result === 'object' && result !== null && Symbol.asyncIterator in result && 'next' in result
     return isIterator ? this.#iterator(result as AsyncGenerator, WAITERS.has(name)) : result

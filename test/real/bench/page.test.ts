@@ -64,9 +64,9 @@ describe('the page in a browser', needs('Chromium'), () => {
         expect(Math.min(box?.width ?? 0, box?.height ?? 0)).toBeGreaterThan(150)
         expect(await picture.locator('title').first().textContent()).toMatch(/\w/)
       }
-      const [ink, ground] = (await page.evaluate(
+      const [ink, ground] = await page.evaluate<[string, string]>(
         `[getComputedStyle(document.querySelector('svg text')).fill, getComputedStyle(document.body).backgroundColor]`,
-      )) as [string, string]
+      )
       expect(contrast(ink, ground)).toBeGreaterThan(7)
       expect(complaints).toEqual([])
       await page.close()
@@ -79,9 +79,9 @@ describe('the page in a browser', needs('Chromium'), () => {
     const summaries = await page.locator('summary').all()
     expect(summaries).toHaveLength(1)
     for (const summary of summaries) await summary.click()
-    const widths = (await page.evaluate(
+    const widths = await page.evaluate<[number, number][]>(
       `[...document.querySelectorAll('.wide')].map((table) => [table.scrollWidth, table.clientWidth])`,
-    )) as [number, number][]
+    )
     expect(widths).toHaveLength(2)
     for (const [needed, given] of widths) expect(needed).toBeLessThanOrEqual(given)
     await page.close()

@@ -1,5 +1,5 @@
 /** Pictures of the report, and this run beside an earlier one. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { changesBetween, compareSection, figureOf, gateFailures, isEarlierRun } from '../../../bench/compare.ts'
 import { paretoFront, project, tickText, type Plot } from '../../../src/tools/bench/report/plot.ts'
@@ -8,9 +8,9 @@ import { GOAL_COLUMNS, goalRow, type Row, type Section } from '../../../src/tool
 import { holds } from '../../support/property.ts'
 
 describe('axes', () => {
-  it('any values: lie between the ends, in their order, with a few ticks', () => {
+  it('any values: lie between the ends, in their order, with a few ticks', async () => {
     const values = fc.array(fc.double({ min: 1e-6, max: 1e6, noNaN: true }), { minLength: 1, maxLength: 20 })
-    holds(
+    await holds(
       fc.property(values, fc.constantFrom('log' as const, 'linear' as const), (list, scale) => {
         const { at, ticks } = project({ label: '', scale }, list)
         const places = list.toSorted((a, b) => a - b).map(at)
@@ -30,9 +30,9 @@ describe('axes', () => {
 })
 
 describe('Pareto front', () => {
-  it('any points: those that no other beats, and no others', () => {
+  it('any points: those that no other beats, and no others', async () => {
     const point = fc.record({ x: fc.nat(9), y: fc.nat(9) })
-    holds(
+    await holds(
       fc.property(fc.array(point, { maxLength: 20 }), (points) => {
         const front = paretoFront(points)
         const beaten = (a: { x: number; y: number }): boolean =>

@@ -3,7 +3,7 @@
  * with a code; and one that cannot be read any more is a matter of its own key.
  */
 import { inspect, isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr } from 'msgpackr'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { startHttp, type HttpSide } from '../../../src/http/http-server.ts'
@@ -45,9 +45,9 @@ afterAll(async () => {
 })
 
 /** What fast-check draws, the same in every run. */
-function drawn<T>(arbitrary: fc.Arbitrary<T>, numRuns: number): Map<string, T> {
+async function drawn<T>(arbitrary: fc.Arbitrary<T>, numRuns: number): Promise<Map<string, T>> {
   const values = new Map<string, T>()
-  holds(
+  await holds(
     fc.property(arbitrary, (value) => void values.set(`k${values.size}`, value)),
     { numRuns },
   )
@@ -68,7 +68,7 @@ const ANYTHING = fc.anything({
 })
 
 test('anything, by the library: comes back as it was or is refused, and HTTP can show it', async () => {
-  const values = drawn(ANYTHING, 400)
+  const values = await drawn(ANYTHING, 400)
   const anything = cluster.store.keyspace('anything')
   const { results: puts, errors } = await anything.putMany(values)
   expect(puts.size).toBeGreaterThan(100)
@@ -86,7 +86,7 @@ test('anything, by the library: comes back as it was or is refused, and HTTP can
 test('any JSON, over HTTP: comes back as it was or is refused', async () => {
   const numbers = fc.bigInt({ min: -(2n ** 70n), max: 2n ** 70n }).map((integer) => `{"id":${integer}}`)
   let refused = 0
-  for (const [key, body] of drawn(fc.oneof(fc.json(), numbers), 80)) {
+  for (const [key, body] of await drawn(fc.oneof(fc.json(), numbers), 80)) {
     const url = `${http.url}/kv/json/${key}`
     const { status, json } = await ask(url, { method: 'PUT', body })
     if (status === 200) {

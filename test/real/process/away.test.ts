@@ -155,8 +155,7 @@ describe.for(['siblings', 'lww'] as const)('deletes that a replica misses, %s', 
     await here.kill('c')
     here.wipe('c')
     await gone(client, ['c'])
-    for (const key of DELETED)
-      await once((retry) => keyspace.delete(key, { ...retry, context: contexts.get(key) as string }))
+    for (const key of DELETED) await once((retry) => keyspace.delete(key, { ...retry, context: contexts.get(key) }))
     for (const key of AGAIN) await once((retry) => keyspace.put(key, 'again', retry))
     await here.up('c')
     await until(async () => {

@@ -29,7 +29,7 @@ test.for([
     const start = async (open: typeof openNode, at: number, disk: number): Promise<Node> => {
       const node = await open({
         ...where,
-        listen: { port: ports[at] as number },
+        listen: { port: ports[at] },
         dataDir: path.join(folder, `${disk}`),
         onFatal,
       })

@@ -27,7 +27,7 @@ async function start(oneWayMs: number) {
     Promise.all(workers.map((worker, at) => worker.ask(question(at))))
   await askAll((at) => {
     const [id, peers] = [IDS[at] as string, Object.fromEntries(urls.toSpliced(at, 1))]
-    return { open: { id, peers, listen: { port: ports[at] as number }, dataDir: path.join(folder, id) } }
+    return { open: { id, peers, listen: { port: ports[at] }, dataDir: path.join(folder, id) } }
   })
   return { folder, lines, askAll }
 }

@@ -43,4 +43,4 @@ for (let turn = 0; !state.isStopping; turn++) {
   await sleep(PAUSE_MS)
 }
 await node.drain({ othersWithinMs: 25_000 })
-process.disconnect()
+process.disconnect?.()

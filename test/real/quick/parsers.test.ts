@@ -1,5 +1,5 @@
 /** Input from outside costs no more than its size, in every parser. `npm run test:long -- --part parsers` tries far more. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr, Unpackr } from 'msgpackr'
 import { expect, test } from 'vitest'
 import { effort } from '../../support/effort.ts'

@@ -1,6 +1,6 @@
 /** The replica's fast path and the general one: the same answers, records and hash trees, whatever the frame holds. */
 import { cpSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { HashTrees } from '../../../src/core/model/hash-tree/hash-tree.ts'
 import { Random } from '../../../src/core/base/random.ts'
@@ -35,7 +35,7 @@ import { MemoryStorage } from '../../../src/runtime/storage/memory/memory-storag
 import type { Storage } from '../../../src/runtime/storage/storage.ts'
 import type { Link } from '../../../src/runtime/transport/transport.ts'
 import { committed } from '../../support/contract/storage-model.ts'
-import { holdsAsync } from '../../support/property.ts'
+import { holds } from '../../support/property.ts'
 import { ReadBudget } from '../../../src/runtime/storage/disk/read-budget.ts'
 import { newDirectory, openIn } from './storage/level-directories.ts'
 import { actorOf } from '../../../src/core/model/records/actor.ts'
@@ -510,8 +510,8 @@ test.for([
   'any frames, %s: both paths give the same answers, records and hashes',
   async ([, openStorage, numRuns, quickMin]) => {
     let quick = 0
-    await holdsAsync(
-      fc.asyncProperty(frames, async (given) => {
+    await holds(
+      fc.property(frames, async (given) => {
         let atMs = 0
         const sent = given.map(({ messages: inside, isBatch, afterMs, flaw }, i) => {
           atMs += afterMs
@@ -544,8 +544,8 @@ test.for([
   ['on disk, of the only copy', async () => openIn(await newDirectory()), true, 8],
 ] as const)('batches of the same process, %s: both paths agree', async ([where, openStorage, isOnlyCopy, numRuns]) => {
   let [quick, early] = [0, 0]
-  await holdsAsync(
-    fc.asyncProperty(ownTurns, async (turns) => {
+  await holds(
+    fc.property(ownTurns, async (turns) => {
       const one = new Side(await openStorage(), ALONE, { isQuick: true })
       const other = new Side(await openStorage(), ALONE, { isQuick: false })
       for (const side of [one, other]) {
@@ -679,8 +679,8 @@ test.for([
     const siblings = KEYSPACES[1] as number
     let quick = 0
     let count = 0
-    await holdsAsync(
-      fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), fc.nat(2), async (steps, crashes) => {
+    await holds(
+      fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), fc.nat(2), async (steps, crashes) => {
         const one = new Side(await openStorage(), ALONE, { isQuick: true, crashes })
         const other = new Side(await openStorage(), ALONE, { isQuick: false, crashes })
         for (const side of [one, other]) {
@@ -870,8 +870,8 @@ test.for([
 ] as const)('changes of a leader, some of them out of turn, %s: both paths agree', async ([, openStorage, numRuns]) => {
   const deviations = fc.array(fc.option(fc.constantFrom(...DEVIATIONS), { freq: 2 }), { minLength: 8, maxLength: 16 })
   let quick = 0
-  await holdsAsync(
-    fc.asyncProperty(deviations, async (all) => {
+  await holds(
+    fc.property(deviations, async (all) => {
       const sent = all.map((deviate, i) => ({ bytes: frameOf(deviate?.(amendOf(2 + i)) ?? [amendOf(2 + i)]), atMs: i }))
       quick += await compare([LED_BEGINNING, ...sent], openStorage)
     }),

@@ -1,7 +1,7 @@
 /** The clock on which leases are counted: it has the time of sleep, and no other clock moves it. */
 import { once } from 'node:events'
 import os from 'node:os'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SteadyClock, type SystemClocks } from '../../../src/runtime/system/monotonic-clock.ts'
 import { holds } from '../../support/property.ts'
@@ -60,12 +60,12 @@ test('a calendar that is set back by as much as the machine slept: it is found o
   expect(clock.now() - before).toBeGreaterThanOrEqual(61_000)
 })
 
-test('any course of events: never back, never less than has passed, and no more unless the machine slept', () => {
+test('any course of events: never back, never less than has passed, and no more unless the machine slept', async () => {
   const event = fc.record({
     kind: fc.constantFrom('run', 'sleep', 'wall', 'interrupted'),
     ms: fc.integer({ min: 1, max: 5_000 }),
   })
-  holds(
+  await holds(
     fc.property(fc.array(event, { maxLength: 40 }), (events) => {
       const machine = new Machine()
       const clock = new SteadyClock(machine)

@@ -3,7 +3,7 @@
  * wrote it reads it again, unchanged. The commands run in a virtual world, on real files.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Command } from '../../../src/cli/terminal/command.ts'
 import { backupCommand } from '../../../src/cli/transfer/backup.ts'
@@ -13,7 +13,7 @@ import { restoreCommand } from '../../../src/cli/transfer/restore.ts'
 import { startLocalCluster, type LocalCluster, type Store } from '../../../src/index.ts'
 import { runVirtual } from '../../../src/tools/virtual/world.ts'
 import { effort } from '../../support/effort.ts'
-import { holdsAsync } from '../../support/property.ts'
+import { holds } from '../../support/property.ts'
 import { fileOf } from '../../support/transfer-files.ts'
 import { runCommand } from '../../support/run-command.ts'
 
@@ -164,9 +164,9 @@ const TRIED = effort<readonly (Case['kind'] | 'any')[]>({ quick: ['any'], long: 
 test.for(TRIED)(
   '%s keyspace, saved and brought back: its program reads the same, and what is newer stays',
   async (kind) => {
-    const property = fc.asyncProperty(kind === 'any' ? cases : cases.map((drawn) => ({ ...drawn, kind })), (drawn) =>
+    const property = fc.property(kind === 'any' ? cases : cases.map((drawn) => ({ ...drawn, kind })), (drawn) =>
       runVirtual({ seed: 1 }, () => check(drawn)),
     )
-    await holdsAsync(property, { numRuns: effort({ quick: 60, long: 250 }), includeErrorInReport: true })
+    await holds(property, { numRuns: effort({ quick: 60, long: 250 }) })
   },
 )

@@ -59,7 +59,7 @@ const cases: readonly Case[] = [
   ['a value that is a symbol', (k) => k.put('k', Symbol('s')), 'INVALID_OPTION', /a value is a symbol/],
   ['a value of more than 1,000 bytes', (k) => k.put('k', 'v'.repeat(1_000)), 'LIMIT', /the value takes 1003 bytes/],
   ['an update to nothing', (k) => k.update('k', () => undefined), 'INVALID_OPTION', /a value is undefined/],
-  ['a level that is no word', (k) => k.get('k', { level: 'most' as never }), 'INVALID_OPTION', /"most" is not a level/],
+  ['a level that is no word', (k) => k.get('k', { level: 'most' }), 'INVALID_OPTION', /"most" is not a level/],
   ['a level of 0', (k) => k.get('k', { level: 0 }), 'INVALID_OPTION', /level 0 needs 0 replicas/],
   ['a level of 4', (k) => k.put('k', 1, { level: 4 }), 'INVALID_OPTION', /use 1 to 3/],
   ['a level of one and a half', (k) => k.put('k', 1, { w: 1.5 }), 'INVALID_OPTION', /level 1.5 needs/],
@@ -79,7 +79,7 @@ const cases: readonly Case[] = [
   ['a level for a scan that is none', (k) => listOf(k.scan({ level: 9 })), 'INVALID_OPTION', /level 9 needs/],
   [
     'a zoned level without zones there',
-    (k) => k.get('k', { level: 'local' as never }),
+    (k) => k.get('k', { level: 'local' }),
     'INVALID_OPTION',
     /"local" is not a level/,
   ],

@@ -43,7 +43,7 @@ function spans(): string[] {
   const names: string[] = []
   const start = ({ attributes }: CallTrace): void => void names.push(attributes['db.operation.name'])
   const subscriber = { start, end: nothing, asyncStart: nothing, asyncEnd: nothing, error: nothing }
-  const channel = tracingChannel<object, CallTrace>('quorate:call')
+  const channel = tracingChannel<CallTrace>('quorate:call')
   channel.subscribe(subscriber)
   onTestFinished(() => channel.unsubscribe(subscriber))
   return names

@@ -148,14 +148,14 @@ test('a replica over its data: returns to its place under the same name, at anot
   expect(again.map(({ id }) => id)).toEqual(ids)
   await ready(...again)
   expect(await (again[1] as Node).map('accounts', { mode: 'cp' }).get('k')).toBe(7)
-  const other = await errorOf(join({ dataDir: dirs[0] as string, cluster: 'other' }))
+  const other = await errorOf(join({ dataDir: dirs[0], cluster: 'other' }))
   expect(other).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
   // While it is away another process takes its place, so it begins without data, as a spare one.
   await stop(again[0])
   await ready(...again.slice(1))
   const successor = await join()
   await ready(successor, ...again.slice(1))
-  const late = await join({ dataDir: dirs[0] as string })
+  const late = await join({ dataDir: dirs[0] })
   expect(late.members().find(({ id }) => id === late.id)).toMatchObject({ id: 'd', spare: true })
 })
 

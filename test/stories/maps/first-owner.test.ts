@@ -69,7 +69,10 @@ test.for([0, 1, 2, 3, 5, 8])('two owners with different quorums, %d ms apart: on
         )
     const results = await Promise.all([write('b', 3), sleep(gapMs).then(() => write('c', 1))])
     const registered = await rack.node('a').registered('flags')
-    expect(results.toSorted()).toEqual([registered?.write, 'QUORATE_KEYSPACE_MISMATCH'])
+    expect(results.toSorted((a, b) => String(a).localeCompare(String(b)))).toEqual([
+      registered?.write,
+      'QUORATE_KEYSPACE_MISMATCH',
+    ])
   }),
 )
 

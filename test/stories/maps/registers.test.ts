@@ -260,7 +260,7 @@ describe('registers: a partition', () => {
     expect(['QUORATE_TIMEOUT', 'QUORATE_UNAVAILABLE', 'QUORATE_PREEMPTED']).toContain(error.code)
     const { operation } = error
     expect(operation).toBeTypeOf('string')
-    const again = await b?.put('k', 'maybe', { operation: operation as string })
+    const again = await b?.put('k', 'maybe', { operation: operation })
     expect(again).toMatchObject({ revision: 2 })
     expect(await b?.get('k')).toMatchObject({ value: 'maybe', revision: 2 })
     if (error.outcome === 'unknown') {

@@ -65,13 +65,13 @@ describe.for(TRIPS)('keys that move away %s, and come back', ([, leave]) => {
     const { cluster, a, store } = await started()
     const paid = a.map('paid', { type: 'counter' })
     const operations = await each((key) => paid.operation(key))
-    await each((key, at) => paid.add(key, 100, { operation: operations[at] as string }))
+    await each((key, at) => paid.add(key, 100, { operation: operations[at] }))
     await each((key) => paid.add(key, 1))
     await (
       await leave(store, 'paid')
     )()
     const later = (await restarted(cluster)).map('paid', { type: 'counter' })
-    const refused = await failures((key, at) => later.add(key, 100, { operation: operations[at] as string }))
+    const refused = await failures((key, at) => later.add(key, 100, { operation: operations[at] }))
     expect(new Set(refused.map(({ code, outcome }) => `${code} ${outcome}`))).toEqual(
       new Set(['QUORATE_UNAVAILABLE unknown']),
     )
@@ -83,7 +83,7 @@ describe.for(TRIPS)('keys that move away %s, and come back', ([, leave]) => {
     const { a, store } = await started()
     const notes = a.keyspace<string>('notes')
     const operations = await each((key) => notes.operation(key))
-    const put = (key: string, at: number) => notes.put(key, 'secret', { operation: operations[at] as string })
+    const put = (key: string, at: number) => notes.put(key, 'secret', { operation: operations[at] })
     await each(async (key, at) => notes.delete(key, { context: (await put(key, at)).context }))
     await (
       await leave(store, 'notes')
@@ -96,7 +96,7 @@ describe.for(TRIPS)('keys that move away %s, and come back', ([, leave]) => {
     const { a, store } = await started()
     const notes = a.keyspace<string>('notes')
     const operations = await each((key) => notes.operation(key))
-    const put = (key: string, at: number) => notes.put(key, 'first', { operation: operations[at] as string })
+    const put = (key: string, at: number) => notes.put(key, 'first', { operation: operations[at] })
     await each(put)
     await leave(store, 'notes')
     expect(await failures(put)).toEqual([])
@@ -119,7 +119,7 @@ describe.for(TRIPS)('keys that move away %s, and come back', ([, leave]) => {
     await back()
     const notes = (await restarted(cluster, SHORT_GRACE)).keyspace<string>('notes')
     await each((key) => notes.put(key, 'new', ALL))
-    await each((key, at) => notes.put(key, 'late', { context: contexts[at] as string }))
+    await each((key, at) => notes.put(key, 'late', { context: contexts[at] }))
     const ends = await each(async (key) => (await notes.get(key, ALL)).siblings.toSorted().join())
     expect(new Set(ends)).toEqual(new Set(['late,new']))
   })

@@ -80,7 +80,7 @@ test.for(['siblings', 'lww'] as const)(
     const puts = await Promise.all(keys.map((key) => logins.put(key, 1, { level: 'all' })))
     await sleep(2_000)
     expect(await listed()).toEqual([])
-    await logins.put('k200', 2, { level: 'all', context: puts[100]?.context as string })
+    await logins.put('k200', 2, { level: 'all', context: puts[100]?.context })
     expect(await listed()).toEqual(['k200'])
   },
 )

@@ -90,7 +90,7 @@ test('registers that were deleted: are erased, also after a crash, and no revisi
     expect(await locks.get(key)).toMatchObject({ found: false, revision: 0 })
     const { revision } = await locks.put(key, 3, { ifRevision: 0 })
     expect(revision).toBeGreaterThan(revisions.get(key) as number)
-    await expect(locks.put(key, 4, { ifRevision: revisions.get(key) as number })).rejects.toMatchObject({
+    await expect(locks.put(key, 4, { ifRevision: revisions.get(key) })).rejects.toMatchObject({
       code: 'QUORATE_CONDITION_FAILED',
     })
   }

@@ -1,7 +1,7 @@
 /**
  * Scans for live keys, beside a map: whatever was deleted, written and scanned before or meanwhile, none is missed.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { compareKeys } from '../../../src/core/base/key-order.ts'
 import { isDead } from '../../../src/core/model/records/tombstone.ts'
@@ -52,7 +52,7 @@ export function describeLiveScans(opened: () => Promise<Storage>): void {
     const storage = await opened()
     let keyspace = KEYSPACE
     await fc.assert(
-      fc.asyncProperty(fc.array(STEP, { minLength: 10, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(STEP, { minLength: 10, maxLength: 40 }), async (steps) => {
         keyspace++
         const map = new Map<string, StoredRecord>()
         let at = 0

@@ -1,7 +1,7 @@
 /**
  * A storage beside a map: what the map says, the storage must say, whatever order things are done in.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareKeys } from '../../../src/core/base/key-order.ts'
 import type { RecordWrite, StoredRecord, Version } from '../../../src/core/model/records/record.ts'
 import { ByteWriter } from '../../../src/runtime/codec/bytes.ts'

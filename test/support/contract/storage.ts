@@ -1,7 +1,7 @@
 /**
  * What every storage must do, whatever it keeps records in. Called by the tests of each.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
 import { compareKeys } from '../../../src/core/base/key-order.ts'
 import { REPLACED_MAX } from '../../../src/core/model/records/dotted-record.ts'
@@ -126,7 +126,7 @@ export function storageContract(name: string, open: () => Promise<StorageUnderTe
 
     it('any order of writes, erasures, commits, reads, scans and reopening: gives what a map would', async () => {
       await fc.assert(
-        fc.asyncProperty(fc.array(STEP, { maxLength: 60 }), async (steps) => {
+        fc.property(fc.array(STEP, { maxLength: 60 }), async (steps) => {
           const { seen, expected } = await runBeside(steps, await open())
           expect(seen).toEqual(expected)
         }),

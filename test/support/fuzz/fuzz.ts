@@ -6,10 +6,10 @@
  */
 import { types } from 'node:util'
 import { createContext, Script } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { threadMs } from '../../../bench/harness/thread-time.ts'
 import { collectGarbage } from '../garbage.ts'
-import { holdsAsync } from '../property.ts'
+import { holds } from '../property.ts'
 
 /** Puts a part inside itself, so many levels deep. */
 export type Nesting = (part: Buffer, depth: number) => Buffer
@@ -59,7 +59,7 @@ export async function fuzz(parser: Parser, numRuns: number): Promise<Figures> {
     for (const change of changes) input = change(input).subarray(0, parser.bytesMax ?? BYTES_MAX)
     return new Input(input)
   })
-  const property = fc.asyncProperty(inputs, async ({ bytes }) => {
+  const property = fc.property(inputs, async ({ bytes }) => {
     const { ms, result } = await bestTry(parser, bytes)
     if (sizeOf(result, RESULT_FIXED + RESULT_PER_BYTE * bytes.length) === Infinity)
       throw new Error(`${bytes.length} bytes give a far larger result`)
@@ -67,7 +67,7 @@ export async function fuzz(parser: Parser, numRuns: number): Promise<Figures> {
     if (result !== undefined) figures.accepted++
     if (ms > figures.slowest.ms) figures.slowest = { ms, bytes: bytes.length }
   })
-  await holdsAsync(property, { numRuns, endOnFailure: true })
+  await holds(property, { numRuns, endOnFailure: true })
   return figures
 }
 

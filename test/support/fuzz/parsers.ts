@@ -1,7 +1,7 @@
 /** Every parser that gets bytes or text from a peer, a client, HTTP or a file, with valid inputs for it. */
 import { rmSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr } from 'msgpackr'
 import { readDiscoveryMessage } from '../../../src/api/discovery/discovery-message.ts'
 import { contextToken, parseContextToken } from '../../../src/api/keyspaces/context-token.ts'

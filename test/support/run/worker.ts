@@ -6,5 +6,5 @@ import { inject } from 'vitest'
 for (const name of ['TMPDIR', 'TEMP', 'TMP']) process.env[name] = inject('runFolder')
 // No test needs the authorities of this machine, and reading them can take each new process longer than all else.
 delete process.env['NODE_EXTRA_CA_CERTS']
-// From Node.js 22 on, child processes then compile each file only once in a run.
+// Child processes then compile each file only once in a run.
 process.env['NODE_COMPILE_CACHE'] = path.join(inject('runFolder'), 'compile-cache')

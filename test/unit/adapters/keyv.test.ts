@@ -1,8 +1,8 @@
 /**
  * The adapter under Keyv itself, on a real cluster.
  */
-import Keyv from 'keyv'
-import { Keyv as Keyv6 } from 'keyv-6'
+import { Keyv as Keyv6 } from 'keyv'
+import Keyv from 'keyv-5'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { KeyvQuorate } from '../../../src/adapters/keyv.ts'
 import { startLocalCluster, type LocalCluster } from '../../../src/index.ts'

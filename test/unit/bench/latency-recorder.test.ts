@@ -1,5 +1,5 @@
 /** The recorder of the benchmark against a sorted list. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LatencyRecorder } from '../../../src/tools/bench/harness/latency-recorder.ts'
 import { holds } from '../../support/property.ts'
@@ -7,8 +7,8 @@ import { holds } from '../../support/property.ts'
 const spansUs = fc.array(fc.double({ min: 0, max: 60_000_000, noNaN: true }), { minLength: 1, maxLength: 300 })
 
 describe('latency recorder', () => {
-  it('quantiles: lie within 1.6 % or an eighth of a microsecond of the sorted samples', () => {
-    holds(
+  it('quantiles: lie within 1.6 % or an eighth of a microsecond of the sorted samples', async () => {
+    await holds(
       fc.property(spansUs, fc.constantFrom(0.01, 0.5, 0.9, 0.99, 1), (samples, share) => {
         const recorder = new LatencyRecorder()
         for (const us of samples) recorder.record(us)
@@ -19,8 +19,8 @@ describe('latency recorder', () => {
     )
   })
 
-  it('two recorders: added together give what one gives for all samples', () => {
-    holds(
+  it('two recorders: added together give what one gives for all samples', async () => {
+    await holds(
       fc.property(spansUs, spansUs, (left, right) => {
         const parts = [left, right].map((samples) => {
           const recorder = new LatencyRecorder()

@@ -289,7 +289,8 @@ export class Picture {
     const refused = isEnough ? undefined : lastWriteOf(id, play)
     const problem = note || (refused?.cp?.ok === false ? `CP refused ${nameOf(refused.value)}` : '')
     text(node, '.node-state', problem || (leads ? `leader · ${leader.generation}` : ''))
-    const label = /** @type {SVGTextElement | null} */ (node.querySelector('.node-state'))
+    /** @type {SVGTextElement | null} */
+    const label = node.querySelector('.node-state')
     if (label !== null) {
       const shift = shiftInside(this.#places?.points.get(id)?.x ?? 0, {
         text: label.getComputedTextLength(),

@@ -6,7 +6,7 @@
  *
  * Files in a deleted directory can still be written and flushed, but their content is lost when the process ends.
  */
-import { statfsSync, statSync, type StatsFs } from 'node:fs'
+import { statfsSync, statSync } from 'node:fs'
 import { performance } from '../../system/timers.ts'
 
 export interface FreeSpaceOptions {
@@ -88,7 +88,7 @@ function directoryIdOf(directory: string): string | undefined {
  * Older releases of Node.js report only that.
  */
 function spaceOf(directory: string): Space {
-  const { bavail, blocks, bsize, frsize = 0 }: StatsFs & { readonly frsize?: number } = statfsSync(directory)
+  const { bavail, blocks, bsize, frsize } = statfsSync(directory)
   const blockBytes = frsize > 0 ? frsize : bsize
   return { freeBytes: bavail * blockBytes, sizeBytes: blocks * blockBytes }
 }

@@ -157,8 +157,7 @@ async function prepare(directory: string): Promise<void> {
 }
 
 const PERMISSIONS =
-  'A replica with a disk needs --allow-fs-read, --allow-fs-write and --allow-addons. Where the model disables fsync, as in Node.js 26, ' +
-  'no flag helps: run without --permission, or connect as a client.'
+  'A replica with a disk needs fsync, which the model disables: run without --permission, or connect as a client.'
 
 /** Explains the system error for a data directory that cannot be created or written. */
 export function unusable(directory: string, error: unknown): string {

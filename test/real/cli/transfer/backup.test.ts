@@ -92,7 +92,7 @@ test('a new cluster: has siblings, deletes, counters and registers again, and re
   expect((await carts.get('alice')).siblings).toEqual(['both'])
   await likes.add('post', 2)
   for (const registers of [stock, orders]) {
-    const retry = registers.put('milk', 3, { fence: 7, operation: operations.get(registers.name) as string })
+    const retry = registers.put('milk', 3, { fence: 7, operation: operations.get(registers.name) })
     await expect(retry, 'a retry is not applied again').rejects.toMatchObject({ outcome: 'unknown' })
     await expect(registers.put('milk', 4, { fence: 6 })).rejects.toMatchObject({ code: 'QUORATE_FENCED' })
     expect(await registers.put('milk', 4, { fence: 7, ifRevision: 3 })).toMatchObject({ revision: 4 })

@@ -75,7 +75,7 @@ test('directories of a cluster that began with one member: a default n is three 
   const ports = await freePorts(3)
   const join = `ws://127.0.0.1:${ports[0]}`
   const start = (id: string, at: number) =>
-    openNode({ id, listen: { port: ports[at] as number }, dataDir: path.join(dataDir, id), ...(at > 0 && { join }) })
+    openNode({ id, listen: { port: ports[at] }, dataDir: path.join(dataDir, id), ...(at > 0 && { join }) })
   const first = await start('x', 0)
   await first.map('usual', { mode: 'cp' }).set('tea', 1)
   await first.map('named', { n: 1 }).set('tea', 1)

@@ -1,10 +1,10 @@
 /**
  * What a job promises, in simulated time: clocks that differ, lost answers, lost locks and deaths, drawn from a seed.
  */
-import { asyncProperty, constantFrom, integer, record } from 'fast-check'
+import { property, constantFrom, integer, record } from 'fast-check'
 import { expect, test } from 'vitest'
 import { every } from '../../../../src/adapters/schedule/timetable.ts'
-import { holdsAsync } from '../../../support/property.ts'
+import { holds } from '../../../support/property.ts'
 import { START, World, type Run, type WorldOptions } from './world.ts'
 import { inOneWorld } from '../../../support/virtual-world.ts'
 
@@ -50,14 +50,14 @@ function dueTwice(runs: readonly Run[]): readonly number[] {
 
 test('at most once: no due time begins twice, whatever becomes of clocks, answers, locks and processes', async () => {
   let runs = 0
-  const property = asyncProperty(drawn, constantFrom(true, false), async (options, locks) => {
+  const law = property(drawn, constantFrom(true, false), async (options, locks) => {
     const world = await troubled({ ...CALM, ...options, locks })
     runs += world.runs.length
     expect(dueTwice(world.runs)).toEqual([])
     const healed = START + MINUTES * EVERY_MS
     expect(world.runs.some(({ startedAt }) => startedAt > healed)).toBe(true)
   })
-  await holdsAsync(property, { numRuns: 40 })
+  await holds(law, { numRuns: 40 })
   expect(runs).toBeGreaterThan(40 * 4)
 })
 
@@ -72,7 +72,7 @@ test('at most once: writes that do not compare are noticed', async () => {
 
 test('at least once: the job ends for each due time, or for a later one that came meanwhile', async () => {
   let repeated = 0
-  const property = asyncProperty(drawn, async (options) => {
+  const law = property(drawn, async (options) => {
     const plan = { ...CALM.plan, atLeastOnce: true }
     const { runs } = await troubled({ ...CALM, ...options, plan })
     repeated += dueTwice(runs).length
@@ -80,18 +80,18 @@ test('at least once: the job ends for each due time, or for a later one that cam
     for (const { due } of runs.slice(0, -1)) expect(ended.some((run) => run.due >= due)).toBe(true)
     expect(ended.some(({ due }) => due >= START + MINUTES * EVERY_MS - options.skewMs)).toBe(true)
   })
-  await holdsAsync(property, { numRuns: 40 })
+  await holds(law, { numRuns: 40 })
   expect(repeated).toBeGreaterThan(0)
 })
 
 test('locks that hold: runs do not overlap', async () => {
-  const property = asyncProperty(drawn, constantFrom(true, false), async (options, atLeastOnce) => {
+  const law = property(drawn, constantFrom(true, false), async (options, atLeastOnce) => {
     const { runs } = await troubled({ ...CALM, ...options, plan: { ...CALM.plan, atLeastOnce } })
     for (const { startedAt, endedAt = startedAt } of runs) {
       expect(runs.filter((other) => other.startedAt > startedAt && other.startedAt < endedAt)).toEqual([])
     }
   })
-  await holdsAsync(property, { numRuns: 20 })
+  await holds(law, { numRuns: 20 })
 })
 
 test.for([true, false])('without faults, at least once %s: each due time has one run', async (atLeastOnce) => {

@@ -10,13 +10,13 @@ import { inOneWorld } from '../../../support/virtual-world.ts'
 
 inOneWorld()
 
-test('latestDue: equals a search step by step', () => {
+test('latestDue: equals a search step by step', async () => {
   const times = integer({ min: 0, max: 2_000 })
   const slow = (length: number, after: number, until: number): number | undefined => {
     for (let one = until; one > after; one--) if (one % length === 0) return one
     return undefined
   }
-  holds(
+  await holds(
     property(integer({ min: 1, max: 500 }), times, times, (length, after, until) => {
       expect(latestDue(every(length), after, until)).toBe(slow(length, after, until))
     }),

@@ -1,7 +1,7 @@
 /** The handle of a keyspace on real sockets: values, contexts, siblings, deletes, updates, scans, receipts. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
-import type { ApKeyspace, Level, ScanOptions } from '../../../../src/index.ts'
+import type { ApKeyspace, ScanOptions } from '../../../../src/index.ts'
 import { errorOf, freshKeyspace, listOf, sharedCluster } from '../../../support/clusters.ts'
 import { inOneWorld } from '../../../support/virtual-world.ts'
 
@@ -429,8 +429,8 @@ describe('receipts', () => {
     [3, '3', true],
   ] as const)('level %s: the receipt says %s, strict %s', async ([level, name, strict]) => {
     const keyspace = freshKeyspace<string>(cluster().store)
-    const put = await keyspace.put('k', 'v', { level: level as Level })
-    const get = await keyspace.get('k', { level: level as Level })
+    const put = await keyspace.put('k', 'v', { level: level })
+    const get = await keyspace.get('k', { level: level })
     for (const { receipt } of [put, get]) expect(receipt).toMatchObject({ level: name, strict })
     const short = await keyspace.get('k', { ...(typeof level === 'number' && { r: level }) })
     expect(short.receipt?.level).toBe(typeof level === 'number' ? name : '2')

@@ -1,5 +1,5 @@
 /** Context tokens: what is given out is taken back, for its own key only, and other text is refused. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { EMPTY_CONTEXT, withDot, type CausalContext } from '../../../../src/core/model/records/causal-context.ts'
 import { contextToken, parseContextToken } from '../../../../src/api/keyspaces/context-token.ts'
@@ -21,8 +21,8 @@ const invalid = expect.objectContaining({
   message: matching(/^the context is not valid.*pass the `context` of an entry or of a put/),
 }) as Error
 
-test('token: any context comes back, as text that fits a header and a URL', () => {
-  holds(
+test('token: any context comes back, as text that fits a header and a URL', async () => {
+  await holds(
     fc.property(anyContext, (context) => {
       const token = contextToken(context, PLACE)
       expect(token).toMatch(/^[A-Za-z0-9_-]+$/)
@@ -32,8 +32,8 @@ test('token: any context comes back, as text that fits a header and a URL', () =
   )
 })
 
-test('token: of another key, or of another keyspace, is refused', () => {
-  holds(
+test('token: of another key, or of another keyspace, is refused', async () => {
+  await holds(
     fc.property(anyContext, fc.string(), fc.string(), (context, keyspace, key) => {
       const other = { keyspace, key }
       const token = contextToken(context, PLACE)

@@ -1,7 +1,7 @@
 /** Application values as bytes: plain data and more comes back, and nothing leaks into prototypes. */
 import { isDeepStrictEqual } from 'node:util'
 import { runInNewContext, runInThisContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { decodeValue, encodeValue } from '../../../../src/api/values/value-codec.ts'
@@ -16,8 +16,8 @@ const ROOM = 1_000_000
 /** What the codec has been from the beginning: it has to read all that is written, and all that it wrote is read. */
 const original = new Packr({ useRecords: false, moreTypes: true, mapsAsObjects: true, copyBuffers: true })
 
-test('any JSON: comes back as it was, and its bytes are those that were always written', () => {
-  holds(
+test('any JSON: comes back as it was, and its bytes are those that were always written', async () => {
+  await holds(
     fc.property(fc.json(), (text) => {
       const value: unknown = JSON.parse(text)
       const bytes = encodeValue(value, ROOM)
@@ -34,7 +34,7 @@ const names = fc.oneof(
   fc.constantFrom('__proto__', '__proto_', 'toJSON', '1'),
 )
 
-test('anything: comes back as it was or is refused with a code, and older readers can read it', () => {
+test('anything: comes back as it was or is refused with a code, and older readers can read it', async () => {
   const anything = fc.anything({
     key: names,
     values: [
@@ -55,7 +55,7 @@ test('anything: comes back as it was or is refused with a code, and older reader
     withTypedArray: true,
   })
   let stored = 0
-  holds(
+  await holds(
     fc.property(fc.oneof(anything, fc.anything({ withBoxedValues: true, withObjectString: true })), (value) => {
       let bytes: Uint8Array
       try {

@@ -3,7 +3,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { CsvText } from '../../../../src/cli/transfer/csv-text.ts'
-import { holdsAsync } from '../../../support/property.ts'
+import { holds } from '../../../support/property.ts'
 import * as fc from 'fast-check'
 import { read, type Options } from '../../../support/transfer-files.ts'
 
@@ -128,8 +128,8 @@ test('any JSON values: written as CSV, they are read back', async () => {
     selector: ([key]) => key,
     minLength: 1,
   })
-  await holdsAsync(
-    fc.asyncProperty(entries, async (given) => {
+  await holds(
+    fc.property(entries, async (given) => {
       expect(await read(csvOf(given))).toMatchObject({ entries: Object.fromEntries(given), problem: undefined })
     }),
   )

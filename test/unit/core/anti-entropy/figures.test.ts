@@ -1,5 +1,5 @@
 /** What an exchange may cost, in bytes and round trips, which are counted and not timed. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { converse } from '../../../../bench/repair/converse.ts'
 import { equalPair, spread, VastKeys } from '../../../../bench/repair/vast-replica.ts'
@@ -42,9 +42,9 @@ describe('session among a million keys', () => {
   })
 })
 
-test('size of a record: what the codec makes of it, with its keyspace and key', () => {
+test('size of a record: what the codec makes of it, with its keyspace and key', async () => {
   const key = fc.oneof(fc.string({ unit: 'grapheme', maxLength: 12 }), fc.string({ unit: 'binary', maxLength: 12 }))
-  holds(
+  await holds(
     fc.property(fc.nat(), key, anyKept, (keyspace, name, record) => {
       const writer = new ByteWriter()
       writer.float64(keyspace)

@@ -1,5 +1,5 @@
 /** An exchange: both sides end with the join, whatever the link does, and what it must not be fooled by. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
 import { ABSENT } from '../../../../src/core/model/records/merge.ts'
@@ -52,8 +52,8 @@ function replicasOf({ seed, count, equal, leafBits: [one = 9, other = 9] }: Case
 }
 
 describe('session: two replicas with any differences', () => {
-  test('session: over a good link gives both replicas the merge', () => {
-    holds(
+  test('session: over a good link gives both replicas the merge', async () => {
+    await holds(
       fc.property(anyCase, (of) => {
         const { asks, answers, joined } = replicasOf(of)
         const { outcome, exchange } = talk({ asks, answers, indexes: PAIR, limits: of.limits })
@@ -67,8 +67,8 @@ describe('session: two replicas with any differences', () => {
     )
   })
 
-  test('session: over a link that loses, duplicates and reorders gives both replicas the merge', () => {
-    holds(
+  test('session: over a link that loses, duplicates and reorders gives both replicas the merge', async () => {
+    await holds(
       fc.property(anyCase, fc.constantFrom(0, 0.1, 0.4), fc.constantFrom(0, 0.5), (of, loss, doubles) => {
         const { asks, answers, joined, random } = replicasOf(of)
         const network = { random, loss, doubles }
@@ -80,8 +80,8 @@ describe('session: two replicas with any differences', () => {
     )
   })
 
-  test('session: while both sides are written gives the merge with one more session after the last write', () => {
-    holds(
+  test('session: while both sides are written gives the merge with one more session after the last write', async () => {
+    await holds(
       fc.property(anyCase, (of) => {
         const { asks, answers, joined, random } = replicasOf(of)
         const more = drawStores(random, { count: 40, equal: 0.5, generation: 1 })

@@ -1,5 +1,5 @@
 /** TreeMaintenance against digests that are counted anew: any writes, before, while and after what is stored is walked. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareKeys } from '../../../../src/core/base/key-order.ts'
 import { digestOf } from '../../../../src/core/model/records/merge.ts'
@@ -53,8 +53,8 @@ class Store {
   }
 }
 
-test('upkeep: whatever comes while stored records are walked, each is counted once', () => {
-  holds(
+test('upkeep: whatever comes while stored records are walked, each is counted once', async () => {
+  await holds(
     fc.property(fc.array(write, { maxLength: 20 }), steps, (stored, then) => {
       const store = new Store()
       for (const step of stored) store.put(step)

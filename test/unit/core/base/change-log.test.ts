@@ -1,5 +1,5 @@
 /** The log of changed keys while it grows: every key once, at its last change, in order. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ChangeLog } from '../../../../src/core/base/change-log.ts'
 import { Random } from '../../../../src/core/base/random.ts'
@@ -20,9 +20,9 @@ test('a log that grows: tells each key once, at its last change', () => {
   expect(log.floor).toBe(0)
 })
 
-test('a log that forgets, read at any time: tells each key that changed since then once, at its last change', () => {
+test('a log that forgets, read at any time: tells each key that changed since then once, at its last change', async () => {
   const step = fc.record({ key: fc.nat(150), isRead: fc.integer({ min: 0, max: 40 }).map((number) => number === 0) })
-  holds(
+  await holds(
     fc.property(fc.array(step, { minLength: 200, maxLength: 900, size: 'max' }), (steps) => {
       const log = new ChangeLog(128)
       const last = new Map<string, number>()

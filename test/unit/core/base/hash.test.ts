@@ -4,7 +4,7 @@
  * A change of any literal here breaks running clusters: keys would move, and definitions and digests would not be
  * recognised.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Digest, fingerprint, hashString, hashTwice } from '../../../../src/core/base/hash.ts'
 import { holds } from '../../../support/property.ts'
@@ -53,8 +53,8 @@ describe('hash of a string', () => {
     expect(hashString(text, 0xdeadbeef)).toBe(other)
   })
 
-  test('of any text and seed: what the slow way gives', () => {
-    holds(
+  test('of any text and seed: what the slow way gives', async () => {
+    await holds(
       fc.property(anyText, fc.nat({ max: 2 ** 32 - 1 }), (text, seed) => {
         expect(hashString(text, seed)).toBe(slowMurmur(codeUnits(text), seed))
       }),
@@ -82,8 +82,8 @@ describe('fingerprint', () => {
     ['🔑', 4147729622529373],
   ] as const)('of %j: the known number', ([text, number]) => expect(fingerprint(text)).toBe(number))
 
-  test('of any text: 20 bits of one hash above 32 of another, and never 0', () => {
-    holds(
+  test('of any text: 20 bits of one hash above 32 of another, and never 0', async () => {
+    await holds(
       fc.property(anyText, (text) => {
         const units = codeUnits(text)
         const expected = (slowMurmur(units, 1) % 2 ** 20) * 2 ** 32 + slowMurmur(units, 2)
@@ -114,8 +114,8 @@ describe('digest', () => {
     [[Number.MAX_SAFE_INTEGER], 4194501573722365],
   ] as const)('of %j: the known number', ([numbers, digest]) => expect(digestOf(numbers)).toBe(digest))
 
-  test('of any whole numbers: what the slow way gives, never 0, and reading it changes nothing', () => {
-    holds(
+  test('of any whole numbers: what the slow way gives, never 0, and reading it changes nothing', async () => {
+    await holds(
       fc.property(fc.array(fc.maxSafeNat(), { maxLength: 8 }), (numbers) => {
         const high = numbers.flatMap((number) => [number % 2 ** 32, Math.floor(number / 2 ** 32)])
         const low = numbers.flatMap((number) => [Math.floor(number / 2 ** 32), number % 2 ** 32])
@@ -141,8 +141,8 @@ describe('digest', () => {
   }
 })
 
-test('two hashes in one pass: are the two hashes', () => {
-  holds(
+test('two hashes in one pass: are the two hashes', async () => {
+  await holds(
     fc.property(fc.string({ unit: 'binary' }), fc.integer(), (text, seed) => {
       expect(hashTwice(text, seed)).toEqual({ hash: hashString(text) | 0, seededHash: hashString(text, seed) | 0 })
     }),

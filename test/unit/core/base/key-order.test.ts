@@ -1,5 +1,5 @@
 /** The order of keys against the order of their UTF-8 bytes. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareKeys } from '../../../../src/core/base/key-order.ts'
 import { holds } from '../../../support/property.ts'
@@ -16,8 +16,8 @@ function sign(number: number): number {
   return Math.sign(number) + 0
 }
 
-test('keys: sort as their UTF-8 bytes do', () => {
-  holds(
+test('keys: sort as their UTF-8 bytes do', async () => {
+  await holds(
     fc.property(anyKey, anyKey, (a, b) => {
       expect(sign(compareKeys(a, b))).toBe(sign(Buffer.compare(Buffer.from(a), Buffer.from(b))))
     }),
@@ -25,8 +25,8 @@ test('keys: sort as their UTF-8 bytes do', () => {
   )
 })
 
-test('keys: one with something after it comes later, and only equal ones compare as equal', () => {
-  holds(
+test('keys: one with something after it comes later, and only equal ones compare as equal', async () => {
+  await holds(
     fc.property(anyKey, anyKey, (a, more) => {
       expect(compareKeys(a, a)).toBe(0)
       expect(sign(compareKeys(a, a + more))).toBe(more === '' ? 0 : -1)

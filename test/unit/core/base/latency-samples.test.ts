@@ -56,9 +56,9 @@ test('latency samples: what is no time span is left out, and so is a replica tha
   expect(samples.legs(5)).toBeUndefined()
 })
 
-test('latency samples: the latest stay, and every sum is a round trip that was measured', () => {
+test('latency samples: the latest stay, and every sum is a round trip that was measured', async () => {
   const spans = array(double({ min: 0, max: 1e6, noNaN: true }), { minLength: 1, maxLength: 40 })
-  holds(
+  await holds(
     property(tuple(spans, spans, spans, integer({ min: 1, max: 10 })), ([writes, reads, pings, capacity]) => {
       const samples = new LatencySamples({ replicas: 1, capacity })
       for (const roundTripMs of pings) samples.pinged(0, { roundTripMs })

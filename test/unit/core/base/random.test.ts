@@ -1,5 +1,5 @@
 /** Seeded random numbers: known vectors, so that seeds kept in reports replay; and that they look random. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
 import { holds } from '../../../support/property.ts'
@@ -31,8 +31,8 @@ describe('random numbers by seed', () => {
     expect(numbers.map(() => random.uint32())).toEqual(numbers)
   })
 
-  test('any seed: what the slow way gives', () => {
-    holds(
+  test('any seed: what the slow way gives', async () => {
+    await holds(
       fc.property(fc.maxSafeNat(), (seed) => {
         const random = new Random(seed)
         const slow = slowRandom(seed)

@@ -1,14 +1,14 @@
 /** A map of the latest keys, against a list of them. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RecentMap } from '../../../../src/core/base/recent-map.ts'
 import { holds } from '../../../support/property.ts'
 
 const KEYS = Array.from({ length: 12 }, (_, key) => key)
 
-test('any keys, and now and then a new beginning: the latest stay, and each evicted value is returned', () => {
+test('any keys, and now and then a new beginning: the latest stay, and each evicted value is returned', async () => {
   const steps = fc.array(fc.constantFrom(...KEYS, undefined), { minLength: 100, maxLength: 200 })
-  holds(
+  await holds(
     fc.property(fc.integer({ min: 1, max: 5 }), steps, (sizeMax, keys) => {
       const map = new RecentMap<number, number>(sizeMax)
       let list: { key: number; value: number }[] = []

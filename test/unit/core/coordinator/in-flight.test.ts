@@ -1,5 +1,5 @@
 /** The table of operations in flight against a plain map: ids are found, never reused, and bounded. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InFlight } from '../../../../src/core/coordinator/in-flight.ts'
 import { majorityIn } from '../../../../src/core/model/membership/placement.ts'
@@ -14,10 +14,10 @@ function anOperation(): Operation {
   return new OpenOperation({ name: 'x', definition: undefined, ...voters, times: { nowMs: 0, timeoutMs: 1 } })
 }
 
-test('table: any adding and removing finds what a map finds, and gives no id twice', () => {
+test('table: any adding and removing finds what a map finds, and gives no id twice', async () => {
   // Numbers from 0 up remove one that is there; -1 adds one.
   const moves = fc.array(fc.integer({ min: -1, max: 5 }), { maxLength: 60, size: 'max' })
-  holds(
+  await holds(
     fc.property(moves, fc.integer({ min: 1, max: 4 }), (steps, max) => {
       const table = new InFlight(max, { size: 0 })
       const present = new Map<number, Operation>()

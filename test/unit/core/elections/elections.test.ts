@@ -1,5 +1,5 @@
 /** Simulated elections: one leader at a time and one in each term, with lost messages, restarts and pauses. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { holds } from '../../../support/property.ts'
 import { playElections, type PlayResult, type PlaySetting } from './election-play.ts'
@@ -12,7 +12,7 @@ function rough(changes: Partial<PlaySetting>, seeds = 60): PlayResult[] {
 }
 
 describe('elections', () => {
-  test('clocks within the drift bound: one leader at a time, one in each term, and terms increase', () => {
+  test('clocks within the drift bound: one leader at a time, one in each term, and terms increase', async () => {
     const world = fc.record({
       seed: fc.nat(),
       voters: fc.constantFrom(1, 3, 5),
@@ -26,7 +26,7 @@ describe('elections', () => {
       expect({ overlaps, doubles, unfenced }).toEqual({ overlaps: 0, doubles: 0, unfenced: 0 })
       expect(generations).toEqual(generations.toSorted((a, b) => a - b))
     })
-    holds(property, { numRuns: 150 })
+    await holds(property, { numRuns: 150 })
   })
 
   test('clocks beyond the drift bound: each term still has one leader', () => {

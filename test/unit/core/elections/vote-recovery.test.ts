@@ -1,5 +1,5 @@
 /** When a voter that may have lost its votes votes again, and above which term. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Recollection } from '../../../../src/core/protocol/election-message.ts'
 import { voterCount } from '../../../../src/core/model/membership/voters.ts'
@@ -102,7 +102,7 @@ describe('a later incarnation', () => {
   })
 })
 
-test('a leader elected with the lost vote: at least one of its voters has answered', () => {
+test('a leader elected with the lost vote: at least one of its voters has answered', async () => {
   const any = (members: number): fc.Arbitrary<number[]> => {
     const others = Array.from({ length: members - 1 }, (_, at) => at + 1)
     return fc.shuffledSubarray(others, { minLength: others.length })
@@ -120,7 +120,7 @@ test('a leader elected with the lost vote: at least one of its voters has answer
     }
     expect(floor).toBe(9 + FLOOR_GAP)
   })
-  holds(property, { numRuns: 300 })
+  await holds(property, { numRuns: 300 })
 })
 
 describe('a voter of three that has lost its votes, beside an added member', () => {

@@ -1,5 +1,5 @@
 /** Copying the votes of other voters: when a copy is whole, and what is kept of two votes. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { mergeVotes, VoteTransfer, type TransferredVote } from '../../../../src/core/elections/vote-transfer.ts'
 import { setOf } from '../../../../src/core/model/membership/layout.ts'
@@ -105,7 +105,7 @@ describe('two votes', () => {
     expect(bothWays(LEADER, later)).toEqual([later, later])
   })
 
-  test('any two: no term and no leader is forgotten, and a lease is cut short only by a later leader', () => {
+  test('any two: no term and no leader is forgotten, and a lease is cut short only by a later leader', async () => {
     const anyVote = fc
       .record({
         generation: fc.integer({ min: 1, max: 3 }),
@@ -125,6 +125,6 @@ describe('two votes', () => {
       for (const { leftMs } of [one, other].filter(({ generation }) => generation >= ledIn))
         expect(merged.leftMs).toBeGreaterThanOrEqual(leftMs)
     })
-    holds(property, { numRuns: 500 })
+    await holds(property, { numRuns: 500 })
   })
 })

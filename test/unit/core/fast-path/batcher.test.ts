@@ -1,5 +1,5 @@
 /** In batches and as operations, the same calls have the same results and send the same requests. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ordererOf } from '../../../../src/core/ap/coordinating-replica.ts'
 import { BATCH_IDS } from '../../../../src/core/protocol/request-ids.ts'
@@ -371,9 +371,9 @@ function shownResult(result: unknown): string {
 
 test.for(Object.entries(SETTINGS))(
   'any calls, answers, silences, stalls and lost links, %s: both paths end alike',
-  ([, setting]) => {
+  async ([, setting]) => {
     let ended = 0
-    holds(
+    await holds(
       fc.property(fc.array(anyEvent, { minLength: 10, maxLength: 60 }), (events) => {
         const [quick, general] = [new Bench(true, setting), new Bench(false, setting)]
         for (const event of events) {

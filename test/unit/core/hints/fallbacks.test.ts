@@ -1,5 +1,5 @@
 /** Who stands in for whom in one write: one member for one replica, in order, those first that the quorum needs. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Fallbacks } from '../../../../src/core/hints/fallbacks.ts'
 import { CountQuorum, count, firstPositions } from '../../../../src/core/model/quorum/quorum.ts'
@@ -43,14 +43,14 @@ describe('fallback replicas', () => {
     expect(fallbacks.coverable(0b111, 0b01000, { quorum, have: 0 })).toBe(0b001)
   })
 
-  test('any absences: no fallback replaces two primaries, and only primaries are covered', () => {
+  test('any absences: no fallback replaces two primaries, and only primaries are covered', async () => {
     const anyCase = fc.record({
       copies: fc.integer({ min: 1, max: 6 }),
       needy: fc.nat(63),
       able: fc.nat(1023),
       required: fc.nat(6),
     })
-    holds(
+    await holds(
       fc.property(anyCase, ({ copies, needy, able, required }) => {
         const replicas = Array.from({ length: 10 }, (_, index) => index)
         const fallbacks = new Fallbacks({ partition: 0, replicas, zones: [], fallbacks: [] }, copies)

@@ -1,5 +1,5 @@
 /** The leader of a keyspace with one acceptor: its rounds, the order of calls, retries, and keys that have to make room. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { UpdateBallots } from '../../../../src/core/model/paxos/update-ballots.ts'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
@@ -136,14 +136,14 @@ test.for([
   ['puts', {}],
   ['deletes', { change: { ...SET, value: null } }],
   ['transactions', TRANSACTION],
-] as const)('%s of one key that began in any order, and their retries: each is applied once', ([, what]) => {
+] as const)('%s of one key that began in any order, and their retries: each is applied once', async ([, what]) => {
   const step = fc.record({
     // Most are so far apart that the state lists only its last sixteen.
     at: fc.integer({ min: 1, max: 20 }),
     retriesBack: fc.nat(24),
     isAnswered: fc.nat(30).map((drawn) => drawn === 15),
   })
-  holds(
+  await holds(
     fc.property(fc.array(step, { minLength: 80, maxLength: 80 }), fc.nat(4), (steps, gap) => {
       const bench = new Bench()
       bench.call({ ...what, op: 1_000 })

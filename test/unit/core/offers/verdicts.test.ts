@@ -1,5 +1,5 @@
 /** The tables of docs/internals/offers.md: receipts, deleted keys, and what a sender may erase. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { EMPTY_CONTEXT } from '../../../../src/core/model/records/causal-context.ts'
 import { assign, EMPTY_RECORD, mergeDotted } from '../../../../src/core/model/records/dotted-record.ts'
@@ -30,9 +30,9 @@ const lww = (at: number, value: Uint8Array | null = VALUE): LwwRecord => ({ kind
 const FIRST = written(EMPTY_RECORD, 1)
 const DELETED = written(FIRST, 1, null)
 
-test('a receipt: is given exactly if merging would change nothing', () => {
+test('a receipt: is given exactly if merging would change nothing', async () => {
   const steps = fc.array(fc.tuple(fc.nat(2), fc.constantFrom('write', 'blind', 0, 1, 2)), { maxLength: 12 })
-  holds(
+  await holds(
     fc.property(steps, (drawn) => {
       const copies: [DottedRecord, DottedRecord, DottedRecord] = [FIRST, FIRST, FIRST]
       for (const [at, step] of drawn) {

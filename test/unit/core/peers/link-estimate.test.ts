@@ -1,5 +1,5 @@
 /** The estimate of one link: its round trip, when a call hedges, and when a request counts as lost. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LinkEstimate } from '../../../../src/core/peers/link-estimate.ts'
 import { holds } from '../../../support/property.ts'
@@ -29,8 +29,8 @@ describe('latency', () => {
     expect(link.latencyMs).toBe(18)
   })
 
-  test('any answers: stays between the shortest and the longest', () => {
-    holds(
+  test('any answers: stays between the shortest and the longest', async () => {
+    await holds(
       fc.property(fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 1 }), (times) => {
         const link = new LinkEstimate()
         for (const ms of times) link.answered(5_000, 5_000 + ms)

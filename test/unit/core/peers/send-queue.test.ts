@@ -1,5 +1,5 @@
 /** The sender's side of a connection, over a modelled line: what passes what, how full the line gets, and how long its queue. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
 import { SendQueue, type Waiting } from '../../../../src/core/peers/send-queue.ts'
@@ -66,13 +66,13 @@ class Line {
 
 const NARROW = { mbit: 5, roundTripMs: 70 }
 
-test('any frames: arrive whole, and none before an earlier one of its own or a more urgent lane', () => {
+test('any frames: arrive whole, and none before an earlier one of its own or a more urgent lane', async () => {
   const anyFrame = fc.record({
     lane: fc.constantFrom(...Object.values(LANE)),
     sizeBytes: fc.constantFrom(1, 100, 16_384, 20_000, 150_000),
     steps: fc.nat(4),
   })
-  holds(
+  await holds(
     fc.property(fc.array(anyFrame, { maxLength: 20, size: 'max' }), (frames) => {
       const line = new Line(NARROW)
       for (const [at, { lane, sizeBytes, steps }] of frames.entries()) {
@@ -159,7 +159,7 @@ test.each([
   },
 )
 
-test('segments that a proxy drops, doubles and reorders: give whole frames or none', () => {
+test('segments that a proxy drops, doubles and reorders: give whole frames or none', async () => {
   const segments: Buffer[] = []
   const queue = new SendQueue((segment) => segments.push(packSegment(segment, 0)))
   const frames = [1, 2].map((name) => Buffer.from(Array.from({ length: 40_000 }, (_, at) => (name * at) % 251)))
@@ -170,7 +170,7 @@ test('segments that a proxy drops, doubles and reorders: give whole frames or no
     return whole.map((bytes) => frames.findIndex((frame) => frame.equals(bytes as Buffer)))
   }
   expect(joined([7, 2, 2, 0, 5, 3, 6, 4, 1])).toEqual([1, 0])
-  holds(fc.property(fc.array(fc.nat(7), { minLength: 8 }), (order) => !joined(order).includes(-1)))
+  await holds(fc.property(fc.array(fc.nat(7), { minLength: 8 }), (order) => !joined(order).includes(-1)))
 })
 
 test('acknowledgements that a proxy has dropped: that of the next heartbeat opens the window', () => {

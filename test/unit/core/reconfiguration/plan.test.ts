@@ -1,6 +1,6 @@
 /** Change requests and the plan: each target is reached or refused with a reason, and roles change only by a move. */
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   hasRole,
@@ -88,7 +88,7 @@ class Cluster {
   }
 }
 
-test('any targets, at any step, while any members are down: the last one that was granted is reached', () => {
+test('any targets, at any step, while any members are down: the last one that was granted is reached', async () => {
   const letters = fc.subarray('abcdefg'.split(''))
   const change = fc.record({
     target: letters,
@@ -121,7 +121,7 @@ test('any targets, at any step, while any members are down: the last one that wa
       expect(cluster.ids().split('').toSorted().join('')).toBe(wanted)
     },
   )
-  holds(property, { numRuns: effort({ quick: 40, long: 3_000 }) })
+  await holds(property, { numRuns: effort({ quick: 40, long: 3_000 }) })
 })
 
 describe('targets', () => {

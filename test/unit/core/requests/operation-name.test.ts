@@ -1,5 +1,5 @@
 /** Printed operation identities: what is printed is read back, and nothing else is taken for one. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { operationName, parseOperationName } from '../../../../src/core/requests/operation-name.ts'
 import { holds } from '../../../support/property.ts'
@@ -11,8 +11,8 @@ const anyId = fc.record({
   coordinatingIncarnation: fc.oneof(fc.constant(0), fc.maxSafeNat()),
 })
 
-test('name: any identity comes back from what it prints', () => {
-  holds(
+test('name: any identity comes back from what it prints', async () => {
+  await holds(
     fc.property(anyId, (id) => {
       expect(parseOperationName(operationName(id))).toEqual(id)
     }),

@@ -1,5 +1,5 @@
 /** Any expression, run by a coordinator: calls end exactly when the expression says so, whichever replicas answer. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { QuorateError } from '../../../../src/core/base/errors.ts'
 import { ABSENT } from '../../../../src/core/model/records/merge.ts'
@@ -67,8 +67,8 @@ function endOf({ replies }: Step): Reply['result'] {
   return replies[0]?.result
 }
 
-test('any expression: a write ends with the answer that completes a quorum, or the loss that leaves none', () => {
-  holds(
+test('any expression: a write ends with the answer that completes a quorum, or the loss that leaves none', async () => {
+  await holds(
     fc.property(anyExample, ({ n, expression, events }) => {
       const bench = new Bench(n, { write: printExpression(expression) })
       const step = bench.put()
@@ -99,8 +99,8 @@ test('any expression: a write ends with the answer that completes a quorum, or t
   )
 })
 
-test('any expression: a read asks a quorum without a member to spare, replaces the lost, and ends like a write', () => {
-  holds(
+test('any expression: a read asks a quorum without a member to spare, replaces the lost, and ends like a write', async () => {
+  await holds(
     fc.property(anyExample, ({ n, expression, events }) => {
       const bench = new Bench(n, { read: printExpression(expression) })
       const first = bench.get()

@@ -1,5 +1,5 @@
 /** Receipts: what the masks of an operation say in words, and how many failures it would have survived. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Receipt, type ReceiptFacts } from '../../../../src/core/requests/receipt.ts'
 import { CountQuorum } from '../../../../src/core/model/quorum/quorum.ts'
@@ -62,8 +62,8 @@ describe('spare', () => {
     expect(new Receipt({ ...facts, quorum, current, counted: current, stale: 0, repaired: 0 }).spare).toBe(spare)
   })
 
-  test('any quorum and any answers: the largest number of them that could have been missing, whichever they were', () => {
-    holds(
+  test('any quorum and any answers: the largest number of them that could have been missing, whichever they were', async () => {
+    await holds(
       fc.property(anyParts, fc.nat(), fc.nat(), (parts, one, other) => {
         const list = { partition: 0, replicas: setsOf(parts.n).slice(0, parts.n), zones: [], fallbacks: [] }
         const [current, stale] = [one & (2 ** parts.n - 1), other & (2 ** parts.n - 1)]

@@ -1,16 +1,16 @@
 /** The replay guard against a list of everything that ever came. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ReplayGuard, Retried } from '../../../../src/core/requests/replay-guard.ts'
 import { holds } from '../../../support/property.ts'
 
 const REMEMBERED = 1_024
 
-test('requests: any that came before is never new again, and one that is newer than all is always new', () => {
+test('requests: any that came before is never new again, and one that is newer than all is always new', async () => {
   const requests = fc.array(fc.tuple(fc.integer({ min: 1, max: 2 }), fc.integer({ min: 0, max: 40 })), {
     maxLength: 200,
   })
-  holds(
+  await holds(
     fc.property(requests, (sent) => {
       const guard = new ReplayGuard()
       const came = new Map<number, Set<number>>()

@@ -1,7 +1,7 @@
 /**
  * JSON that is given: nothing in it gets lost without a word.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseValue } from '../../../../src/http/json/json-value.ts'
 import { matching } from '../../core/matching.ts'
@@ -10,8 +10,8 @@ import { inOneWorld } from '../../../support/virtual-world.ts'
 
 inOneWorld()
 
-test('any JSON: is what JSON.parse makes of it', () => {
-  holds(
+test('any JSON: is what JSON.parse makes of it', async () => {
+  await holds(
     fc.property(fc.json(), fc.constantFrom(undefined, 2), (text, space) => {
       const value: unknown = JSON.parse(text)
       expect(parseValue(JSON.stringify(value, undefined, space))).toEqual(value)
@@ -20,8 +20,8 @@ test('any JSON: is what JSON.parse makes of it', () => {
   )
 })
 
-test('any double: is taken as programs write it, in the shortest way or with 17 digits', () => {
-  holds(
+test('any double: is taken as programs write it, in the shortest way or with 17 digits', async () => {
+  await holds(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (number) => {
       expect(parseValue(JSON.stringify(number))).toBe(number === 0 ? 0 : number)
       if (!Number.isInteger(number)) expect(parseValue(number.toPrecision(17))).toBe(number)
@@ -31,8 +31,8 @@ test('any double: is taken as programs write it, in the shortest way or with 17 
   )
 })
 
-test('any integer: is printed as it was given, or is refused', () => {
-  holds(
+test('any integer: is printed as it was given, or is refused', async () => {
+  await holds(
     fc.property(fc.bigInt({ min: -(2n ** 80n), max: 2n ** 80n }), (integer) => {
       let text: string
       try {

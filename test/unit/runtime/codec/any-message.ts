@@ -11,7 +11,7 @@ import { MEMBERS_MAX, setOf } from '../../../../src/core/model/membership/member
 import type { LayoutAnswer, ChangeRequest } from '../../../../src/core/protocol/layout-message.ts'
 import { OBJECTIONS, type ReplaceResponse } from '../../../../src/core/reconfiguration/replacement-request.ts'
 import type { RecoveryEpochs } from '../../../../src/core/model/membership/recovery-epochs.ts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   EMPTY_CONTEXT,
   hasDot,

@@ -1,5 +1,5 @@
 /** Bytes out and in: a writer that grows, and a reader that stays inside. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ByteReader, ByteWriter, Malformed } from '../../../../src/runtime/codec/bytes.ts'
 import { holds } from '../../../support/property.ts'
@@ -68,8 +68,8 @@ function read(reader: ByteReader, [kind, value]: Field): unknown {
 }
 
 describe('writer and reader', () => {
-  test('any fields, in a buffer that is too small: come back in order', () => {
-    holds(
+  test('any fields, in a buffer that is too small: come back in order', async () => {
+    await holds(
       fc.property(fc.array(anyField), fc.integer({ min: 1, max: 8 }), (fields, size) => {
         const writer = new ByteWriter(size)
         for (const field of fields) write(writer, field)

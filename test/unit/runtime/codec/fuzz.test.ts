@@ -4,7 +4,7 @@
  *
  * `PROPERTY_SEED` draws other spoilings; `PROPERTY_RUNS` multiplies how many.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Random } from '../../../../src/core/base/random.ts'
 import { ByteReader, ByteWriter, Malformed } from '../../../../src/runtime/codec/bytes.ts'
@@ -104,23 +104,27 @@ function readAll(bytes: Buffer): WireMessage[] {
   return messages
 }
 
-test(`messages spoilt (seed ${SEED}): are refused, or come out sound and are written as they were read`, SEARCH, () => {
-  const corpus = fc.sample(anyMessage, { seed: SEED, numRuns: 400 }).map(bytesOf)
-  const { refused, taken } = spoil(corpus, (bytes) => {
-    for (const message of readAll(bytes)) {
-      const flaw = flawOf(message, LIMITS)
-      if (flaw !== undefined) throw new Error(`${flaw} in ${JSON.stringify(message)}`)
-      const written = bytesOf(message)
-      const again = bytesOf(readAll(written)[0] as WireMessage)
-      if (!written.equals(again)) throw new Error(`is written otherwise when read again: ${JSON.stringify(message)}`)
-    }
-  })
-  expect(refused + taken).toBe(ROUNDS)
-  expect(Math.min(refused, taken)).toBeGreaterThan(ROUNDS / 20)
-})
+test(
+  `messages spoilt (seed ${SEED}): are refused, or come out sound and are written as they were read`,
+  SEARCH,
+  async () => {
+    const corpus = (await fc.sample(anyMessage, { seed: SEED, numRuns: 400 })).map(bytesOf)
+    const { refused, taken } = spoil(corpus, (bytes) => {
+      for (const message of readAll(bytes)) {
+        const flaw = flawOf(message, LIMITS)
+        if (flaw !== undefined) throw new Error(`${flaw} in ${JSON.stringify(message)}`)
+        const written = bytesOf(message)
+        const again = bytesOf(readAll(written)[0] as WireMessage)
+        if (!written.equals(again)) throw new Error(`is written otherwise when read again: ${JSON.stringify(message)}`)
+      }
+    })
+    expect(refused + taken).toBe(ROUNDS)
+    expect(Math.min(refused, taken)).toBeGreaterThan(ROUNDS / 20)
+  },
+)
 
-test(`records spoilt (seed ${SEED}): are refused, or come out sound`, SEARCH, () => {
-  const corpus = fc.sample(anyRecord, { seed: SEED, numRuns: 200 }).map((record) => {
+test(`records spoilt (seed ${SEED}): are refused, or come out sound`, SEARCH, async () => {
+  const corpus = (await fc.sample(anyRecord, { seed: SEED, numRuns: 200 })).map((record) => {
     const writer = new ByteWriter(16)
     writeRecord(writer, record)
     return writer.take()

@@ -1,5 +1,5 @@
 /** Messages as bytes: what is written is read back, and nothing else is. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { CausalContext } from '../../../../src/core/model/records/causal-context.ts'
 import type { Answer, Request } from '../../../../src/core/protocol/message.ts'
@@ -112,9 +112,9 @@ function isBufferJson(field: unknown): field is { data: number[] } {
 }
 
 describe('round trips', () => {
-  test('any request and any answer: come back as they were', SEARCH, () => {
+  test('any request and any answer: come back as they were', SEARCH, async () => {
     const seen = new Map<string, number>()
-    holds(
+    await holds(
       fc.property(anyMessage, (message) => {
         seen.set(message.kind, (seen.get(message.kind) ?? 0) + 1)
         const back = parse(bytesOf(message), sideOf(message))
@@ -128,12 +128,12 @@ describe('round trips', () => {
     for (const [kind, times] of seen) expect(times, kind).toBeGreaterThan(30)
   })
 
-  test('many messages behind each other: come back in order, with nothing between them', () => {
+  test('many messages behind each other: come back in order, with nothing between them', async () => {
     const some = fc.oneof(
       fc.tuple(fc.constant('request' as const), fc.array(anyRequest, { maxLength: 6 })),
       fc.tuple(fc.constant('answer' as const), fc.array(anyAnswer, { maxLength: 6 })),
     )
-    holds(
+    await holds(
       fc.property(some, fc.maxSafeNat(), ([side, messages], epoch) => {
         const writer = new ByteWriter(8)
         writeFrameHead(writer, epoch)
@@ -203,8 +203,8 @@ describe('what is refused', () => {
     )
   })
 
-  test('any message cut anywhere: is malformed', () => {
-    holds(
+  test('any message cut anywhere: is malformed', async () => {
+    await holds(
       fc.property(anyMessage, (message) => {
         const bytes = bytesOf(message)
         for (let length = 0; length < bytes.length; length++) {

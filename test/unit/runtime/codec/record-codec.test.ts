@@ -1,5 +1,5 @@
 /** Records as a replica keeps them: with what it remembers of its own writes, which never travels. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { REPLACED_MAX } from '../../../../src/core/model/records/dotted-record.ts'
 import type { DottedRecord, StoredRecord } from '../../../../src/core/model/records/record.ts'
@@ -49,9 +49,9 @@ const kept = (replaced: readonly number[]): DottedRecord => ({
 })
 
 describe('kept records', () => {
-  test('any record: comes back from the disk as it was', () => {
+  test('any record: comes back from the disk as it was', async () => {
     let remembering = 0
-    holds(
+    await holds(
       fc.property(anyKept, (record) => {
         if (record.kind === 'dotted' && record.replaced.length > 0) remembering++
         const back = parse(bytesOf(record, writeKept), readKept)
@@ -63,8 +63,8 @@ describe('kept records', () => {
     expect(remembering).toBeGreaterThan(50)
   })
 
-  test('any record: travels without what is remembered', () => {
-    holds(
+  test('any record: travels without what is remembered', async () => {
+    await holds(
       fc.property(anyKept, (record) => {
         const back = parse(bytesOf(record, writeRecord), readRecord)
         expect(plain(back)).toEqual(plain(travelling(record)))
@@ -73,8 +73,8 @@ describe('kept records', () => {
     )
   })
 
-  test('any record of which nothing is remembered: has the same bytes on the disk and on the wire', () => {
-    holds(
+  test('any record of which nothing is remembered: has the same bytes on the disk and on the wire', async () => {
+    await holds(
       fc.property(anyRecord, (record) => {
         expect(bytesOf(record, writeKept)).toEqual(bytesOf(record, writeRecord))
       }),

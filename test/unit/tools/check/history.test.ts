@@ -120,7 +120,7 @@ describe('parsing', () => {
     expect(parseHistory(`\n${JSON.stringify(PUT)}\r\n\n`)).toEqual([PUT])
   })
 
-  test('printing and parsing are inverse', () => {
+  test('printing and parsing are inverse', async () => {
     const text = oneof(
       string({ maxLength: 5 }),
       constantFrom('\n', '"\\', '\u2028', '\ud83d\ude00', '\ud83d', '__proto__'),
@@ -131,7 +131,7 @@ describe('parsing', () => {
       record({ type: constant('ok'), f: constant('get'), ...operation, value: array(text) }),
       record({ type: constant('final'), replica: text, key: text, value: array(text) }),
     ]
-    holds(
+    await holds(
       property(array(oneof(...lines)), (history) => {
         expect(parseHistory(printHistory(history))).toEqual(history)
       }),

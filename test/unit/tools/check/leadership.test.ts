@@ -199,13 +199,13 @@ test('other judges do not mind lines about leaders', () => {
   expect(checkLinearizable(history)).toMatchObject({ ok: true, checked: 0 })
 })
 
-test('the judge agrees with the sentences of the rules, pair by pair', () => {
+test('the judge agrees with the sentences of the rules, pair by pair', async () => {
   const time = integer({ min: 0, max: 12 })
   const term = integer({ min: 1, max: 3 })
   const node = constantFrom('a', 'b')
   const span = { start: time, node, term, took: integer({ min: 0, max: 4 }), kind: boolean() }
   let broken = 0
-  holds(
+  await holds(
     property(array(record(span), { maxLength: 6 }), (drawn) => {
       const history = drawn.map(({ kind, node: who, term: of, start, took }) =>
         kind ? ack(who, of, [start, start + took]) : localRead(who, of, [start, start + took]),

@@ -25,9 +25,9 @@ describe.for([
   test.for([
     ['linearizable', false],
     ['settled', true],
-  ] as const)('%s: the judge agrees with the slow judge', SEARCH, ([, settling]) => {
+  ] as const)('%s: the judge agrees with the slow judge', SEARCH, async ([, settling]) => {
     const tally = { broken: 0, kept: 0, unsettled: 0 }
-    holds(
+    await holds(
       property(decisions(200), (drawn) => {
         const history = new DrawnRegister(new Choices(drawn), small).lines
         const kept = isLinearizable(history, { settling })
@@ -47,9 +47,9 @@ describe.for([
     if (settling) expect(tally.unsettled).toBeGreaterThan(10)
   })
 
-  test('explanation: the lines of a violation contradict each other, and none can be spared', () => {
+  test('explanation: the lines of a violation contradict each other, and none can be spared', async () => {
     let explained = 0
-    holds(
+    await holds(
       property(decisions(200), (drawn) => {
         const history = new DrawnRegister(new Choices(drawn), small).lines
         const [violation] = checkLinearizable(history).violations

@@ -32,9 +32,9 @@ describe('a store that does right', () => {
   const settings = (['siblings', 'lww'] as const).flatMap((conflicts) =>
     QUORUMS.flatMap(([r, w]) => [true, false].map((blocking) => ({ conflicts, r, w, blocking }))),
   )
-  test.for(settings)('$conflicts, r = $r, w = $w, blocking repair $blocking: nobody accuses it', (model) => {
+  test.for(settings)('$conflicts, r = $r, w = $w, blocking repair $blocking: nobody accuses it', async (model) => {
     const checked = new Map<string, number>()
-    holds(
+    await holds(
       property(decisions(2500), (drawn) => {
         const { violations, judges } = judged(drawn, model)
         expect(violations).toEqual([])
@@ -87,8 +87,8 @@ describe('a store that does one thing wrong', () => {
   })
 })
 
-test('a history says the same after it was printed and parsed', () => {
-  holds(
+test('a history says the same after it was printed and parsed', async () => {
+  await holds(
     property(decisions(600), (drawn) => {
       const { lines } = new ModelStore(new Choices(drawn), { conflicts: 'siblings', r: 1, w: 1, blocking: false })
       const copy = parseHistory(printHistory(lines))

@@ -38,9 +38,9 @@ describe.for([
   const naiveKeys = (history: Garbage['lines']): NaiveKey[] =>
     ['x', 'y'].map((key) => new NaiveKey({ history, key, lww: conflicts === 'lww', skewNs: skewMs * 1e6 }))
 
-  test.for(CHECKERS)('%s: the judge agrees with the slow judge', SEARCH, ([rule, judge]) => {
+  test.for(CHECKERS)('%s: the judge agrees with the slow judge', SEARCH, async ([rule, judge]) => {
     const tally = { broken: 0, kept: 0 }
-    holds(
+    await holds(
       property(decisions(400), (drawn) => {
         const history = new Garbage(new Choices(drawn), { conflicts }).lines
         const broken = naiveKeys(history).some((key) => key[rule])
@@ -55,9 +55,9 @@ describe.for([
     expect(tally.kept).toBeGreaterThan(20)
   })
 
-  test('staleness: the measure agrees with the slow one', () => {
+  test('staleness: the measure agrees with the slow one', async () => {
     let stale = 0
-    holds(
+    await holds(
       property(decisions(400), (drawn) => {
         const history = new Garbage(new Choices(drawn), { conflicts }).lines
         const missed = naiveKeys(history).flatMap((key) => key.missed)

@@ -45,9 +45,9 @@ test('the same with a last read of an overwritten value: is not right', () => {
   expect(checkLinearizable(historyOf(`${CROWDED} r41@900,901`), { workMax: 200_000 }).ok).toBe(false)
 })
 
-test('any history: has a witness only if the slow judge finds an order', () => {
+test('any history: has a witness only if the slow judge finds an order', async () => {
   const tally = { found: 0, broken: 0 }
-  holds(
+  await holds(
     property(decisions(200), (drawn) => {
       const small = { processes: 4, values: 3, operationsMax: 9, lieOneIn: 5, infoOneIn: 6 }
       const history = new DrawnRegister(new Choices(drawn), small).lines

@@ -18,7 +18,7 @@ function missing({ n, r, w }: { readonly n: number; readonly r: number; readonly
   return missed / all
 }
 
-test('k-staleness: equals what counting all read quorums gives', () => {
+test('k-staleness: equals what counting all read quorums gives', async () => {
   const settings = integer({ min: 1, max: 8 }).chain((n) =>
     tuple(integer({ min: 1, max: n }), integer({ min: 1, max: n }), integer({ min: 1, max: 4 })).map(([r, w, k]) => ({
       n,
@@ -27,7 +27,7 @@ test('k-staleness: equals what counting all read quorums gives', () => {
       k,
     })),
   )
-  holds(
+  await holds(
     property(settings, ({ n, r, w, k }) => {
       expect(kStaleness({ n, r, w, k })).toBeCloseTo(1 - missing({ n, r, w }) ** k, 12)
     }),

@@ -46,7 +46,7 @@ test('recommend: what is too close to call does not count, and more trials call 
   expect(best.meets).toBe(true)
 })
 
-test('recommend: the best keeps the promise, and nothing cheaper does', () => {
+test('recommend: the best keeps the promise, and nothing cheaper does', async () => {
   const cluster = record({
     meanMs: double({ min: 0.1, max: 100, noNaN: true }),
     probability: constantFrom(0.5, 0.9, 0.99, 0.999, 1),
@@ -54,7 +54,7 @@ test('recommend: the best keeps the promise, and nothing cheaper does', () => {
     readFraction: double({ min: 0, max: 1, noNaN: true }),
     n: constantFrom(1, 2, 3, 5),
   })
-  holds(
+  await holds(
     property(cluster, ({ meanMs, probability, withinMs, readFraction, n }) => {
       const leg = { kind: 'exponential', lambda: 1 / meanMs } as const
       const latencies: Latencies = { w: leg, a: leg, r: leg, s: leg }

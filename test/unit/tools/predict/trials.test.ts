@@ -131,8 +131,8 @@ const anyCluster = record({
   seed: integer({ min: 0, max: 2 ** 32 }),
 })
 
-test('trials: more answers are never quicker and never less fresh; r + w > n is always fresh', () => {
-  holds(
+test('trials: more answers are never quicker and never less fresh; r + w > n is always fresh', async () => {
+  await holds(
     property(anyCluster, (cluster) => {
       const { n } = cluster
       const trials = new Trials({ ...cluster, trials: 300 })

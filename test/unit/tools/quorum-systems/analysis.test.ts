@@ -1,7 +1,7 @@
 /**
  * The analysis against brute force: every set of nodes looked at, for systems of every shape.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { dual, namesOf, type Expression } from '../../../../src/core/model/quorum/expression.ts'
 import {
@@ -43,8 +43,8 @@ function slowlyResilient(expression: Expression): number {
   return Math.min(...fatal.map(sizeOf)) - 1
 }
 
-test('minimal quorums: those listed are those found by looking at every set', () => {
-  holds(
+test('minimal quorums: those listed are those found by looking at every set', async () => {
+  await holds(
     fc.property(someSystem, (system) => {
       for (const [listed, expression] of [
         [system.readQuorums(), system.reads],
@@ -59,8 +59,8 @@ test('minimal quorums: those listed are those found by looking at every set', ()
   )
 })
 
-test('resilience: as many failures as the smallest set that leaves no quorum, less one', () => {
-  holds(
+test('resilience: as many failures as the smallest set that leaves no quorum, less one', async () => {
+  await holds(
     fc.property(someSystem, ({ resilience, reads, writes }) => {
       const [read, write] = [slowlyResilient(reads), slowlyResilient(writes)]
       expect(resilience).toEqual({ read, write, both: Math.min(read, write) })
@@ -69,8 +69,8 @@ test('resilience: as many failures as the smallest set that leaves no quorum, le
   )
 })
 
-test('resilient quorums: sets that are quorums after any failures among them', () => {
-  holds(
+test('resilient quorums: sets that are quorums after any failures among them', async () => {
+  await holds(
     fc.property(some, fc.integer({ min: 1, max: 2 }), (expression, failures) => {
       const nodes = NODES
       const lost = SETS.filter((set) => sizeOf(set) <= failures)
@@ -85,8 +85,8 @@ test('resilient quorums: sets that are quorums after any failures among them', (
   )
 })
 
-test('availability: the sum over all sets that hold a quorum', () => {
-  holds(
+test('availability: the sum over all sets that hold a quorum', async () => {
+  await holds(
     fc.property(some, fc.double({ min: 0, max: 1, noNaN: true }), (expression, pUp) => {
       let slowly = 0
       for (const set of SETS) {
@@ -134,8 +134,8 @@ function nodeLoads(
   })
 }
 
-test('strategy: probabilities over quorums sum to 1 and bring about the figures', () => {
-  holds(
+test('strategy: probabilities over quorums sum to 1 and bring about the figures', async () => {
+  await holds(
     fc.property(anySetting, fc.constantFrom('load', 'network', 'latency'), (setting, objective) => {
       const { system, latencies, readFraction } = setting
       const found = system.strategy({ ...setting, objective })
@@ -173,8 +173,8 @@ test('strategy: probabilities over quorums sum to 1 and bring about the figures'
   )
 })
 
-test('strategy: nothing is better for network and latency than the best quorum of each side', () => {
-  holds(
+test('strategy: nothing is better for network and latency than the best quorum of each side', async () => {
+  await holds(
     fc.property(anySetting, (setting) => {
       const { system, latencies, readFraction } = setting
       const best = (value: (quorum: readonly string[]) => number): number => {
@@ -192,8 +192,8 @@ test('strategy: nothing is better for network and latency than the best quorum o
   )
 })
 
-test('load: between what prices on the nodes prove and what simple strategies reach', () => {
-  holds(
+test('load: between what prices on the nodes prove and what simple strategies reach', async () => {
+  await holds(
     // Where some nodes are much faster than others, the prices take too long to find their place.
     fc.property(settings(fc.integer({ min: 1, max: 4 })), (setting) => {
       const { system } = setting

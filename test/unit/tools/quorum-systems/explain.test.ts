@@ -1,7 +1,7 @@
 /**
  * What a system would do now, and why not more.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { dual } from '../../../../src/core/model/quorum/expression.ts'
 import { parseQuorums, QuorumSystem } from '../../../../src/tools/quorum-systems/index.ts'
@@ -57,11 +57,11 @@ describe('what it guarantees', () => {
   })
 })
 
-test('explain: failures that are left, and nodes that are missing, are those of brute force', () => {
+test('explain: failures that are left, and nodes that are missing, are those of brute force', async () => {
   const nodes = LETTERS.slice(0, 5)
   const sets = setsOf(nodes.length)
   const few = (candidates: readonly number[]): number => Math.min(...candidates.map((set) => positionsIn(set).length))
-  holds(
+  await holds(
     fc.property(anyExpression(nodes.length), fc.nat({ max: 31 }), (writes, up) => {
       const system = new QuorumSystem({ reads: dual(writes), writes })
       const alive = system.nodes.filter((node) => up & (1 << LETTERS.indexOf(node)))

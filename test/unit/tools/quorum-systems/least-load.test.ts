@@ -1,5 +1,5 @@
 /** The strategy for the least load is beaten by no other, also where many nodes are alike and the solver has many ties. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { grid, majority } from '../../../../src/tools/quorum-systems/index.ts'
 import { holds } from '../../../support/property.ts'
@@ -24,10 +24,10 @@ test('nine nodes that mostly write: have the capacity that the solver HiGHS find
   expect(majority(NODES).strategy({ readFraction: 0.1, capacities }).capacity).toBeCloseTo(4_185, 0)
 })
 
-test('any workload: has a strategy, and none that a bound on the load forces is better', () => {
+test('any workload: has a strategy, and none that a bound on the load forces is better', async () => {
   const speeds = fc.array(fc.constantFrom(LARGE, SMALL, 1_000, 2_000, 5_000), { minLength: 9, maxLength: 9 })
   const shares = fc.constantFrom(0, 0.1, 0.25, 0.5, 0.9, 0.99, 1)
-  holds(
+  await holds(
     fc.property(fc.constantFrom(...SYSTEMS), speeds, shares, (system, drawn, readFraction) => {
       const capacities = Object.fromEntries(system.nodes.map((node, at) => [node, drawn[at] ?? 1]))
       const workload = { readFraction, capacities }

@@ -1,5 +1,5 @@
 /** Systems from text: one side gives the other, both are proved, and text and system are inverse. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parseQuorums } from '../../../../src/tools/quorum-systems/parse-quorums.ts'
 import { QuorumSystem } from '../../../../src/tools/quorum-systems/quorum-system.ts'
@@ -43,8 +43,8 @@ test('zones and known nodes are those of both sides', () => {
   expect(() => parseQuorums({ read: 'a', write: 'x', nodes: ['a'] })).toThrow('no node x: use a')
 })
 
-test('any expression: the system of its text is proved, and gives its text back', () => {
-  holds(
+test('any expression: the system of its text is proved, and gives its text back', async () => {
+  await holds(
     fc.property(fc.integer({ min: 1, max: 7 }).chain(anyExpression), (writes) => {
       const system = new QuorumSystem({
         reads: parseQuorums({ write: new QuorumSystem({ reads: writes, writes, unchecked: true }).write }).reads,

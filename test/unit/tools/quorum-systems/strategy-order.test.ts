@@ -1,7 +1,7 @@
 /**
  * The best strategy is the best for its objective, however much the nodes differ; other figures only break ties.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { dual } from '../../../../src/core/model/quorum/expression.ts'
 import { parseQuorums, QuorumSystem, type Strategy } from '../../../../src/tools/quorum-systems/index.ts'
@@ -44,8 +44,8 @@ test('strategy: a slow node near by is asked, when time is what counts', () => {
   expect(reads).toEqual([{ quorum: ['b'], probability: 1 }])
 })
 
-test('strategy: time and messages are the least there are, whatever the capacities', () => {
-  holds(
+test('strategy: time and messages are the least there are, whatever the capacities', async () => {
+  await holds(
     fc.property(anySetting, ({ system, options }) => {
       const { readFraction, latencies } = options
       const least = (value: (quorum: readonly string[]) => number): number => {
@@ -63,8 +63,8 @@ test('strategy: time and messages are the least there are, whatever the capaciti
   )
 })
 
-test('strategy: load is no more than that of any other strategy, whatever the capacities', () => {
-  holds(
+test('strategy: load is no more than that of any other strategy, whatever the capacities', async () => {
+  await holds(
     fc.property(anySetting, ({ system, options }) => {
       const { load } = system.strategy(options)
       const others: Strategy[] = (['latency', 'network'] as const).map((objective) =>
@@ -76,8 +76,8 @@ test('strategy: load is no more than that of any other strategy, whatever the ca
   )
 })
 
-test('strategy: of those with the least load, one with the fewest messages', () => {
-  holds(
+test('strategy: of those with the least load, one with the fewest messages', async () => {
+  await holds(
     fc.property(anySetting, ({ system, options }) => {
       const { load, networkLoad } = system.strategy(options)
       const loadMax = load * (1 - 1e-6)

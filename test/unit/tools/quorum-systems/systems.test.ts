@@ -1,5 +1,5 @@
 /** The systems by name: what they ask for, that they are proved, and what is refused. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { dual } from '../../../../src/core/model/quorum/expression.ts'
 import { implies } from '../../../../src/core/model/quorum/intersect.ts'
@@ -169,9 +169,9 @@ test('thirty nodes: every system is built and proved', () => {
   }
 })
 
-test('any zones, votes and trees: reads meet writes', () => {
+test('any zones, votes and trees: reads meet writes', async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 })
-  holds(
+  await holds(
     fc.property(sizes, (lengths) => {
       const groups = lengths.map((length, zone) => Array.from({ length }, (_, i) => `z${zone}.${i}`))
       const systems = [

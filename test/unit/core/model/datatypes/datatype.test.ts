@@ -1,5 +1,5 @@
 /** Values that merge, against sets of events: random changes, lost and repeated messages, lost disks, collected tombstones. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { digestDotted, EMPTY_RECORD, mergeDotted } from '../../../../../src/core/model/records/dotted-record.ts'
 import {
@@ -18,31 +18,34 @@ function fieldsIn({ siblings }: DottedRecord): Record<string, string> {
 }
 
 describe('values that merge', () => {
-  test.each(['counter', 'map'] as const)('%s: each copy shows what the changes that reached it come to', (type) => {
-    const total = { retries: 0, collected: 0, concurrent: 0, reads: 0 }
-    holds(
-      fc.property(anyMoves, (given) => {
-        const play = new Play(type)
-        for (const move of given) {
-          play.make(move)
-          for (const {
-            replica: { record = EMPTY_RECORD },
-            known,
-          } of play.copies) {
-            if (type === 'counter') expect(readCounter(record.siblings)).toBe(play.oracle.counter(known))
-            else expect(fieldsIn(record)).toEqual(play.oracle.fields(known))
+  test.each(['counter', 'map'] as const)(
+    '%s: each copy shows what the changes that reached it come to',
+    async (type) => {
+      const total = { retries: 0, collected: 0, concurrent: 0, reads: 0 }
+      await holds(
+        fc.property(anyMoves, (given) => {
+          const play = new Play(type)
+          for (const move of given) {
+            play.make(move)
+            for (const {
+              replica: { record = EMPTY_RECORD },
+              known,
+            } of play.copies) {
+              if (type === 'counter') expect(readCounter(record.siblings)).toBe(play.oracle.counter(known))
+              else expect(fieldsIn(record)).toEqual(play.oracle.fields(known))
+            }
           }
-        }
-        const records = play.copies.map((copy) => copy.replica.record ?? EMPTY_RECORD)
-        const merged = records.reduce(mergeDotted)
-        expect(digestDotted(records.toReversed().reduce(mergeDotted))).toBe(digestDotted(merged))
-        expect(new Set(merged.siblings.map(({ actor }) => actor)).size).toBe(merged.siblings.length)
-        for (const name of ['retries', 'collected', 'concurrent', 'reads'] as const) total[name] += play.seen[name]
-      }),
-      { numRuns: 200 },
-    )
-    for (const count of Object.values(total)) expect(count).toBeGreaterThan(50)
-  })
+          const records = play.copies.map((copy) => copy.replica.record ?? EMPTY_RECORD)
+          const merged = records.reduce(mergeDotted)
+          expect(digestDotted(records.toReversed().reduce(mergeDotted))).toBe(digestDotted(merged))
+          expect(new Set(merged.siblings.map(({ actor }) => actor)).size).toBe(merged.siblings.length)
+          for (const name of ['retries', 'collected', 'concurrent', 'reads'] as const) total[name] += play.seen[name]
+        }),
+        { numRuns: 200 },
+      )
+      for (const count of Object.values(total)) expect(count).toBeGreaterThan(50)
+    },
+  )
 })
 
 test('a change that is repeated after a hundred newer ones: has its dot, and counts once', () => {

@@ -2,7 +2,7 @@
  * Random changes of one key with a type, played on replicas and on sets of events side by side: lost and repeated messages,
  * reads that a change brings along, lost disks, and tombstones that are collected on some replicas only.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { digestDotted } from '../../../../../src/core/model/records/dotted-record.ts'
 import { isDead } from '../../../../../src/core/model/records/tombstone.ts'
 import type { Change, Datatype } from '../../../../../src/core/model/datatypes/datatype.ts'

@@ -1,5 +1,5 @@
 /** The digest tree against the plain sum of items, whatever the order of writes and the depth of the tree. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { POSITIONS_MAX } from '../../../../../src/core/model/quorum/quorum.ts'
 import { ABSENT } from '../../../../../src/core/model/records/merge.ts'
@@ -60,8 +60,8 @@ function naive(state: State, node: number): { readonly sum: number; readonly cou
 }
 
 describe('digest tree: after any writes', () => {
-  test('tree: every node on the way to a record is the sum of what is in it', () => {
-    holds(
+  test('tree: every node on the way to a record is the sum of what is in it', async () => {
+    await holds(
       fc.property(writes, fc.constantFrom(3, 9, 12), (all, leafBits) => {
         const tree = new HashTree(leafBits)
         const state = play(tree, all)
@@ -83,8 +83,8 @@ describe('digest tree: after any writes', () => {
     )
   })
 
-  test('tree: taking everything out again leaves nothing', () => {
-    holds(
+  test('tree: taking everything out again leaves nothing', async () => {
+    await holds(
       fc.property(writes, (all) => {
         const tree = new HashTree()
         for (const { keyspace, key, digest: before } of play(tree, all).values()) {

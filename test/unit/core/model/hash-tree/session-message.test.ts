@@ -1,5 +1,5 @@
 /** Which ranges an answer may tell of, and what it costs to find out. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { PositionRange } from '../../../../../src/core/model/hash-tree/hash-tree.ts'
 import { isSoundAnswer } from '../../../../../src/core/model/hash-tree/session-message.ts'
@@ -12,13 +12,13 @@ function mayLeave(ranges: readonly PositionRange[], left: readonly PositionRange
   return isSoundAnswer(answer, { kind: 'list', id: 1, copies: 3, ranges }, () => [0, 1, 2])
 }
 
-test('a range of an answer lies within one that was asked for, however those overlap', () => {
+test('a range of an answer lies within one that was asked for, however those overlap', async () => {
   const [partition, from] = [fc.nat({ max: 2 }), fc.nat({ max: 12 })]
   const anyAsked = fc
     .record({ partition, from, width: fc.integer({ min: 1, max: 12 }) })
     .map(({ width, ...start }) => ({ ...start, to: start.from + width }))
   const anyTold = fc.record({ partition, from: fc.oneof(from, fc.constant(NaN)), to: fc.nat({ max: 24 }) })
-  holds(
+  await holds(
     fc.property(fc.array(anyAsked, { minLength: 1 }), anyTold, (asked, told) => {
       const contains = (outer: PositionRange): boolean =>
         outer.partition === told.partition && outer.from <= told.from && told.from < told.to && told.to <= outer.to

@@ -1,5 +1,5 @@
 /** Layouts: what is taken for one, what a later one means, and the lists of keys that move. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   parseLayout,
@@ -63,7 +63,7 @@ describe('parsing', () => {
     expect(parseLayout(JSON.stringify({ ...JOINT, ...fields }))).toBeUndefined()
   })
 
-  test('any value in any field: is none, or one in which keys can be placed', () => {
+  test('any value in any field: is none, or one in which keys can be placed', async () => {
     const property = fc.property(
       fc.constantFrom(...Object.keys(JOINT)),
       fc.jsonValue({ maxDepth: 2 }),
@@ -72,7 +72,7 @@ describe('parsing', () => {
         expect(new Placement(membershipFor(layout), 3).listAt(0).replicas.length).toBeGreaterThanOrEqual(3)
       },
     )
-    holds(property, { numRuns: 500 })
+    await holds(property, { numRuns: 500 })
   })
 })
 

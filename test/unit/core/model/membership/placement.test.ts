@@ -1,5 +1,5 @@
 /** Which replicas hold a key: known places, the laws of rendezvous hashing, zones, and balance. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { fingerprint } from '../../../../../src/core/base/hash.ts'
 import { membershipOf, type Membership } from '../../../../../src/core/model/membership/membership.ts'
@@ -62,8 +62,8 @@ const anyPlacement = anyMembership.chain((membership) =>
 )
 
 describe('preference lists', () => {
-  test('any members: each list names n different members, and their zones', () => {
-    holds(
+  test('any members: each list names n different members, and their zones', async () => {
+    await holds(
       fc.property(anyPlacement, ([membership, n]) => {
         for (const [partition, list] of new Placement(membership, n).lists.entries()) {
           expect(list.partition).toBe(partition)
@@ -76,8 +76,8 @@ describe('preference lists', () => {
     )
   })
 
-  test('any members: the order in which they are configured does not matter', () => {
-    holds(
+  test('any members: the order in which they are configured does not matter', async () => {
+    await holds(
       fc.property(anyPlacement, fc.nat(), ([membership, n], rotate) => {
         const { members } = membership
         const at = rotate % members.length
@@ -88,8 +88,8 @@ describe('preference lists', () => {
     )
   })
 
-  test('any zones: no zone has two more copies than another that has room', () => {
-    holds(
+  test('any zones: no zone has two more copies than another that has room', async () => {
+    await holds(
       fc.property(anyPlacement, ([membership, n]) => {
         const room = new Map<string, number>()
         for (const { zone } of membership.members) room.set(zone, (room.get(zone) ?? 0) + 1)
@@ -113,8 +113,8 @@ describe('preference lists', () => {
     }
   })
 
-  test('any members: fallbacks are the others, in the order in which they would be chosen', () => {
-    holds(
+  test('any members: fallbacks are the others, in the order in which they would be chosen', async () => {
+    await holds(
       fc.property(anyPlacement, ([membership, n]) => {
         const whole = new Placement(membership, membership.members.length).lists
         for (const [i, { replicas, fallbacks }] of new Placement(membership, n).lists.entries()) {
@@ -139,8 +139,8 @@ describe('preference lists', () => {
     for (const { replicas } of new Placement(FIVE, 9).lists) expect(new Set(replicas)).toEqual(new Set([0, 1, 2, 3, 4]))
   })
 
-  test('keys: each is in the list of its partition, always the same', () => {
-    holds(
+  test('keys: each is in the list of its partition, always the same', async () => {
+    await holds(
       fc.property(fc.string({ unit: 'grapheme' }), (key) => {
         const placement = new Placement(FIVE, 3)
         expect(placement.listOf(key)).toBe(placement.listOf(key))
@@ -155,10 +155,10 @@ describe('a member more', () => {
   const added = (membership: Membership, id: string): Membership =>
     membershipOf([...membership.members, { id, zone: '' }])
 
-  test('any members without zones: a list changes only by the new one taking a place in it', () => {
+  test('any members without zones: a list changes only by the new one taking a place in it', async () => {
     const unzoned = anyMembership.map(({ members }) => membershipOf(members.map(({ id }) => ({ id, zone: '' }))))
     let moved = 0
-    holds(
+    await holds(
       fc.property(unzoned, fc.integer({ min: 1, max: 5 }), (before, copies) => {
         const n = Math.min(copies, before.members.length)
         const after = added(before, 'newcomer')

@@ -1,5 +1,5 @@
 /** Keyspace definitions: one text for each, a fingerprint that is on the wire, and nothing else read back. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   afterDrops,
@@ -31,16 +31,16 @@ const anyDefinition: fc.Arbitrary<KeyspaceDefinition> = fc.record({
   conflicts: fc.constantFrom('siblings', 'lww'),
 })
 
-test('definition: any one comes back from its text', () => {
-  holds(
+test('definition: any one comes back from its text', async () => {
+  await holds(
     fc.property(anyDefinition, (definition) => {
       expect(parseDefinition(definitionText(definition))).toEqual(definition)
     }),
   )
 })
 
-test('definition: texts and fingerprints are equal exactly for equal definitions', () => {
-  holds(
+test('definition: texts and fingerprints are equal exactly for equal definitions', async () => {
+  await holds(
     fc.property(anyDefinition, anyDefinition, (a, b) => {
       const equal = JSON.stringify(Object.values(a)) === JSON.stringify(Object.values(b))
       expect(definitionText(a) === definitionText(b)).toBe(equal)

@@ -1,5 +1,5 @@
 /** The rules of an acceptor, and many acceptors with proposers that follow the protocol. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareBallots, NO_BALLOT, type Ballot } from '../../../../../src/core/base/ballot.ts'
 import {
@@ -31,8 +31,8 @@ describe('ballots', () => {
     }
   })
 
-  test('a ballot source: creates ballots above all that it observed, in any order', () => {
-    holds(
+  test('a ballot source: creates ballots above all that it observed, in any order', async () => {
+    await holds(
       fc.property(fc.array(fc.integer({ min: 0, max: 1_000 })), (seen) => {
         const source = new BallotSource(7)
         let last = source.next()
@@ -212,9 +212,9 @@ const action: fc.Arbitrary<Action> = fc.oneof(
 const plays = fc.tuple(fc.constantFrom(1, 2, 3, 4, 5), fc.array(action, { minLength: 30, maxLength: 150, size: 'max' }))
 
 describe('acceptors and proposers', () => {
-  test('any order of messages and copies, any quorums that meet: each chosen state builds on the one before', () => {
+  test('any order of messages and copies, any quorums that meet: each chosen state builds on the one before', async () => {
     let chosen = 0
-    holds(
+    await holds(
       fc.property(plays, ([phase1, actions]) => {
         const play = new Play(phase1)
         for (const one of actions) play.act(one)
@@ -226,7 +226,7 @@ describe('acceptors and proposers', () => {
     expect(chosen).toBeGreaterThan(1_500)
   })
 
-  test('vacuity: an acceptor that takes copies below its promise breaks the chain', () => {
+  test('vacuity: an acceptor that takes copies below its promise breaks the chain', async () => {
     const anyway = (record: RegisterRecord, from: RegisterRecord): RegisterRecord => {
       return compareBallots(from.accepted, record.accepted) > 0
         ? { ...record, accepted: from.accepted, state: from.state }
@@ -237,6 +237,6 @@ describe('acceptors and proposers', () => {
       for (const one of actions) play.act(one)
       return play.isChain
     })
-    expect(fc.check(broken, { seed: 20_071_014, numRuns: 20_000 }).failed).toBe(true)
+    await expect(fc.assert(broken, { seed: 20_071_014, numRuns: 20_000 })).rejects.toThrow('Property failed')
   })
 })

@@ -1,5 +1,5 @@
 /** The list of operations in a register's state, and the changes that a proposer applies to a state. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { decide, type Attempt, type RegisterChange } from '../../../../../src/core/model/paxos/change.ts'
 import {
@@ -49,9 +49,9 @@ describe('register state: operations', () => {
     expect(state.forgottenAt).toBe(1_000 + 200 - REMEMBERED_MAX - 1)
   })
 
-  test('any times: an operation is listed, may be forgotten, or was never applied', () => {
+  test('any times: an operation is listed, may be forgotten, or was never applied', async () => {
     const at = fc.integer({ min: 1, max: 3 * REMEMBERED_STAMPS })
-    holds(
+    await holds(
       fc.property(fc.array(at, { maxLength: 60 }), (ats) => {
         const state = after(ats)
         expect(state.operations.length).toBeGreaterThanOrEqual(3 * Math.min(ats.length, REMEMBERED_MIN))
@@ -215,8 +215,8 @@ describe('decide', () => {
 describe('register state: told by what it adds', () => {
   const at = fc.integer({ min: 1, max: 2 * REMEMBERED_STAMPS })
 
-  test('any later state: is the same again from the earlier one and what is new', () => {
-    holds(
+  test('any later state: is the same again from the earlier one and what is new', async () => {
+    await holds(
       fc.property(fc.array(at, { minLength: 1, maxLength: 40 }), fc.array(at, { maxLength: 20 }), (ats, laterAts) => {
         const before = after(ats)
         let state = before

@@ -1,7 +1,7 @@
 /**
  * Quorums to draw examples with, and sets of replicas the dumb way.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compile } from '../../../../../src/core/model/quorum/compile.ts'
 import {
   and,

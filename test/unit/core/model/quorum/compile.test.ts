@@ -1,5 +1,5 @@
 /** Expressions as quorums on masks, against evaluating them by name; and the smallest quorums, against trying all sets. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compile } from '../../../../../src/core/model/quorum/compile.ts'
 import { dual, namesOf, type Expression } from '../../../../../src/core/model/quorum/expression.ts'
@@ -24,21 +24,25 @@ function compiled(text: string, names: string): ListQuorum {
 }
 
 describe('compiled', () => {
-  test('any expression: met by the sets that meet it by name, wherever the names stand in the list', SEARCH, () => {
-    holds(
-      fc.property(some, fc.shuffledSubarray([...NAMES], { minLength: 7 }), (expression, names) => {
-        const quorum = compile(expression, { names })
-        for (const set of setsOf(7)) {
-          const renamed = positionsIn(set).reduce((mask, at) => mask | (1 << NAMES.indexOf(names[at] as string)), 0)
-          expect(quorum.met(set)).toBe(meetsAt(expression, renamed))
-        }
-      }),
-      { numRuns: 300 },
-    )
-  })
+  test(
+    'any expression: met by the sets that meet it by name, wherever the names stand in the list',
+    SEARCH,
+    async () => {
+      await holds(
+        fc.property(some, fc.shuffledSubarray([...NAMES], { minLength: 7 }), (expression, names) => {
+          const quorum = compile(expression, { names })
+          for (const set of setsOf(7)) {
+            const renamed = positionsIn(set).reduce((mask, at) => mask | (1 << NAMES.indexOf(names[at] as string)), 0)
+            expect(quorum.met(set)).toBe(meetsAt(expression, renamed))
+          }
+        }),
+        { numRuns: 300 },
+      )
+    },
+  )
 
-  test('any expression: required is the size of the smallest set', () => {
-    holds(
+  test('any expression: required is the size of the smallest set', async () => {
+    await holds(
       fc.property(some, (expression) => {
         const smallest = Math.min(...sizesOf(expression))
         expect(compile(expression, { names: NAMES }).required).toBe(smallest)
@@ -47,8 +51,8 @@ describe('compiled', () => {
     )
   })
 
-  test('any expression: spare is the largest number that may be missing, whichever they are', () => {
-    holds(
+  test('any expression: spare is the largest number that may be missing, whichever they are', async () => {
+    await holds(
       fc.property(some, fc.nat({ max: 127 }), (expression, answered) => {
         const breaking = setsOf(7).filter((set) => (set & ~answered) === 0 && !meetsAt(expression, answered & ~set))
         const spare = Math.min(...breaking.map((set) => positionsIn(set).length)) - 1
@@ -58,8 +62,8 @@ describe('compiled', () => {
     )
   })
 
-  test('any expression: choose gives a quorum without a needless member', () => {
-    holds(
+  test('any expression: choose gives a quorum without a needless member', async () => {
+    await holds(
       fc.property(some, fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6], { minLength: 7 }), (expression, order) => {
         const chosen = choose(compile(expression, { names: NAMES }), order) as number
         expect(meetsAt(expression, chosen)).toBe(true)

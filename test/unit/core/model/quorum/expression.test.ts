@@ -1,5 +1,5 @@
 /** Expressions: what they ask for, their dual, and the form that is printed. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   and,
@@ -50,8 +50,8 @@ describe('what is met', () => {
     expect(met.join(' ')).toBe(sets)
   })
 
-  test('more nodes never unmake a quorum', () => {
-    holds(
+  test('more nodes never unmake a quorum', async () => {
+    await holds(
       fc.property(some, fc.nat(), fc.nat(), (expression, one, other) => {
         if (meetsAt(expression, one & other)) expect(meetsAt(expression, one)).toBe(true)
       }),
@@ -73,8 +73,8 @@ describe('the dual', () => {
     expect(printExpression(dual(parseExpression(text)))).toBe(expected)
   })
 
-  test('is met exactly by the sets whose complement does not meet the expression', SEARCH, () => {
-    holds(
+  test('is met exactly by the sets whose complement does not meet the expression', SEARCH, async () => {
+    await holds(
       fc.property(some, (expression) => {
         const opposite = dual(expression)
         for (const set of setsOf(7)) expect(meetsAt(opposite, set)).toBe(!meetsAt(expression, ~set))
@@ -83,8 +83,8 @@ describe('the dual', () => {
     )
   })
 
-  test('of the dual is the expression, to the letter', () => {
-    holds(
+  test('of the dual is the expression, to the letter', async () => {
+    await holds(
       fc.property(some, (expression) => {
         expect(dual(dual(expression))).toEqual(expression)
         expect(normalised(dual(dual(normalised(expression))))).toEqual(normalised(expression))
@@ -126,8 +126,8 @@ describe('the printed form', () => {
     expect(parsed('3 of (@us*2, a)')).toBe('3 of (d*2, e*2, a)')
   })
 
-  test('asks for the same, is stable, and is read back as the normalised expression', SEARCH, () => {
-    holds(
+  test('asks for the same, is stable, and is read back as the normalised expression', SEARCH, async () => {
+    await holds(
       fc.property(some, (expression) => {
         const normal = normalised(expression)
         expectSame(normal, expression)
@@ -141,9 +141,9 @@ describe('the printed form', () => {
   })
 })
 
-test('names: sorted, each once', () => {
+test('names: sorted, each once', async () => {
   expect(namesOf(or([and([c, a]), threshold(1, [b, a])]))).toEqual(['a', 'b', 'c'])
-  holds(
+  await holds(
     fc.property(some, (expression) => {
       const used = positionsIn(127).map((position) => Array.from('abcdefg')[position] as string)
       expect(used).toEqual(expect.arrayContaining([...namesOf(expression)]))

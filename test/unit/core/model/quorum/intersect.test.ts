@@ -1,5 +1,5 @@
 /** Whether every read meets every write, against trying every set. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { QuorateError } from '../../../../../src/core/base/errors.ts'
 import { dual, name, normalised, threshold, type Expression } from '../../../../../src/core/model/quorum/expression.ts'
@@ -63,9 +63,9 @@ describe('any two expressions', () => {
     return fc.record({ n: fc.constant(n), both: other })
   })
 
-  test('what is found does not meet and has no node to spare; nothing is found only when every pair meets', () => {
+  test('what is found does not meet and has no node to spare; nothing is found only when every pair meets', async () => {
     const seen = { found: 0, none: 0 }
-    holds(
+    await holds(
       fc.property(pair, ({ n, both }) => {
         const found = findDisjoint(both)
         expect(found === undefined).toBe(slowlyMeet(both, n))
@@ -77,8 +77,8 @@ describe('any two expressions', () => {
     expect(Math.min(seen.found, seen.none)).toBeGreaterThan(300)
   })
 
-  test('implies: exactly when every set that meets the one meets the other', () => {
-    holds(
+  test('implies: exactly when every set that meets the one meets the other', async () => {
+    await holds(
       fc.property(pair, ({ n, both: { reads: outer, writes: inner } }) => {
         const slowly = setsOf(n).every((set) => !meetsAt(outer, set) || meetsAt(inner, set))
         expect(implies({ outer, inner })).toBe(slowly)
@@ -87,8 +87,8 @@ describe('any two expressions', () => {
     )
   })
 
-  test('an expression meets its dual, and does not when the dual asks for one vote less', () => {
-    holds(
+  test('an expression meets its dual, and does not when the dual asks for one vote less', async () => {
+    await holds(
       fc.property(fc.integer({ min: 2, max: 7 }).chain(anyExpression), (writes) => {
         const reads = normalised(dual(writes))
         expect(findDisjoint({ reads, writes })).toBeUndefined()

@@ -1,5 +1,5 @@
 /** Expressions from text: what is refused, and that the message shows the place. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { QuorateError } from '../../../../../src/core/base/errors.ts'
 import { namesOf } from '../../../../../src/core/model/quorum/expression.ts'
@@ -131,7 +131,7 @@ describe('bounds', () => {
   })
 })
 
-test('any text: an expression or a refusal that shows a place in it', () => {
+test('any text: an expression or a refusal that shows a place in it', async () => {
   const words = fc.constantFrom(
     'a',
     'b',
@@ -148,7 +148,7 @@ test('any text: an expression or a refusal that shows a place in it', () => {
     ' ',
   )
   const seen = { read: 0, refused: 0 }
-  holds(
+  await holds(
     fc.property(
       fc.oneof(
         fc.string(),

@@ -1,5 +1,5 @@
 /** Quorums as predicates over sets: counting, majorities, and what they tolerate. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   count,
@@ -59,8 +59,8 @@ test('a quorum of some members: the answers of others do not count', () => {
 })
 
 describe('sets', () => {
-  test('count: the number of members, for any mask of 31 positions', () => {
-    holds(
+  test('count: the number of members, for any mask of 31 positions', async () => {
+    await holds(
       fc.property(fc.nat({ max: 0x7fffffff }), (mask) => {
         expect(count(mask)).toBe(positionsIn(mask).length)
       }),
@@ -78,8 +78,8 @@ describe('sets', () => {
 })
 
 describe('quorums', () => {
-  test('counts, alone or one in each part: met exactly by the sets that the slow way counts', () => {
-    holds(
+  test('counts, alone or one in each part: met exactly by the sets that the slow way counts', async () => {
+    await holds(
       fc.property(anyParts, (parts) => {
         const quorum = quorumOf(parts)
         for (const set of setsOf(parts.n)) expect(quorum.met(set)).toBe(slowlyMet(parts, set))
@@ -88,8 +88,8 @@ describe('quorums', () => {
     )
   })
 
-  test('required: the size of the smallest set that is met', () => {
-    holds(
+  test('required: the size of the smallest set that is met', async () => {
+    await holds(
       fc.property(anyParts, (parts) => {
         const sizes = setsOf(parts.n)
           .filter((set) => slowlyMet(parts, set))
@@ -100,8 +100,8 @@ describe('quorums', () => {
     )
   })
 
-  test('more replicas never unmake a quorum', () => {
-    holds(
+  test('more replicas never unmake a quorum', async () => {
+    await holds(
       fc.property(anyParts, fc.nat(), fc.nat(), (parts, a, b) => {
         const quorum = quorumOf(parts)
         if (quorum.met(a & b)) expect(quorum.met(a)).toBe(true)

@@ -1,5 +1,5 @@
 /** How a vote stands and whom to ask, against trying every set. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CountQuorum, firstPositions } from '../../../../../src/core/model/quorum/quorum.ts'
 import { choose, tally } from '../../../../../src/core/model/quorum/tally.ts'
@@ -15,9 +15,9 @@ function slowTally(parts: Parts, answered: number, possible: number): string {
   return ends.some((more) => slowlyMet(parts, answered | more)) ? 'pending' : 'lost'
 }
 
-test('tally: any answers and any hopes stand as trying every further answer says', () => {
+test('tally: any answers and any hopes stand as trying every further answer says', async () => {
   const seen = new Map<string, number>()
-  holds(
+  await holds(
     fc.property(anyParts, fc.nat(), fc.nat(), (parts, one, other) => {
       const quorum = quorumOf(parts)
       const answered = one & firstPositions(parts.n)
@@ -46,10 +46,10 @@ function anyOrder(n: number): fc.Arbitrary<number[]> {
   return fc.shuffledSubarray(Array.from({ length: n }, (_, position) => position))
 }
 
-test('choose: gives a set from the order that meets the quorum, and no member of it is needless', () => {
+test('choose: gives a set from the order that meets the quorum, and no member of it is needless', async () => {
   const seen = { chosen: 0, none: 0 }
   const example = anyParts.chain((parts) => fc.tuple(fc.constant(parts), anyOrder(parts.n), fc.nat()))
-  holds(
+  await holds(
     fc.property(example, ([parts, order, some]) => {
       const quorum = quorumOf(parts)
       const have = some & firstPositions(parts.n)

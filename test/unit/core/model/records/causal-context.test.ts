@@ -1,5 +1,5 @@
 /** Causal contexts against sets of dots: every operation on the packed form is the obvious one on the sets. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   contextFromPairs,
@@ -19,8 +19,8 @@ import { anyContext, anyDot, anyDotSet, anyPairs, canonicalOf, dotName, dotsOf }
 const RUNS = { numRuns: 1_000 }
 
 describe('causal context as a set of dots', () => {
-  test('join: the result is the union, in canonical form', () => {
-    holds(
+  test('join: the result is the union, in canonical form', async () => {
+    await holds(
       fc.property(anyContext, anyContext, (a, b) => {
         expect(joinContexts(a, b)).toEqual(canonicalOf(new Set([...dotsOf(a), ...dotsOf(b)])))
       }),
@@ -34,8 +34,8 @@ describe('causal context as a set of dots', () => {
     expect(joinContexts(a, b).vector).toEqual([1, 1, 2, 5, 3, 6, 4, 1])
   })
 
-  test('with a dot: the result is the set and that dot, in canonical form', () => {
-    holds(
+  test('with a dot: the result is the set and that dot, in canonical form', async () => {
+    await holds(
       fc.property(anyContext, anyDot, (context, dot) => {
         expect(withDot(context, dot)).toEqual(canonicalOf(new Set([...dotsOf(context), dotName(dot)])))
       }),
@@ -43,8 +43,8 @@ describe('causal context as a set of dots', () => {
     )
   })
 
-  test('dots added one by one: any order gives the canonical form of their set', () => {
-    holds(
+  test('dots added one by one: any order gives the canonical form of their set', async () => {
+    await holds(
       fc.property(fc.array(anyDot, { maxLength: 20 }), (dots) => {
         const context = dots.reduce(withDot, EMPTY_CONTEXT)
         expect(context).toEqual(canonicalOf(new Set(dots.map(dotName))))
@@ -53,8 +53,8 @@ describe('causal context as a set of dots', () => {
     )
   })
 
-  test('has a dot: exactly when the set has it', () => {
-    holds(
+  test('has a dot: exactly when the set has it', async () => {
+    await holds(
       fc.property(anyContext, anyDot, (context, dot) => {
         expect(hasDot(context, dot)).toBe(dotsOf(context).has(dotName(dot)))
       }),
@@ -62,7 +62,7 @@ describe('causal context as a set of dots', () => {
     )
   })
 
-  test('covers: exactly when the set is a superset', () => {
+  test('covers: exactly when the set is a superset', async () => {
     const related = fc.oneof(
       fc.tuple(anyContext, anyContext),
       anyContext.map((context) => [context, context] as const),
@@ -70,7 +70,7 @@ describe('causal context as a set of dots', () => {
       fc.tuple(anyContext, anyDot).map(([a, dot]) => [a, withDot(a, dot)] as const),
     )
     const seen = { covered: 0, not: 0 }
-    holds(
+    await holds(
       fc.property(related, ([a, b]) => {
         const superset = [...dotsOf(b)].every((dot) => dotsOf(a).has(dot))
         seen[superset ? 'covered' : 'not']++
@@ -81,8 +81,8 @@ describe('causal context as a set of dots', () => {
     expect(Math.min(seen.covered, seen.not)).toBeGreaterThan(100)
   })
 
-  test('same: exactly when the sets are equal', () => {
-    holds(
+  test('same: exactly when the sets are equal', async () => {
+    await holds(
       fc.property(anyDotSet, anyDotSet, (a, b) => {
         const equal = a.size === b.size && [...a].every((dot) => b.has(dot))
         expect(sameContext(canonicalOf(a), canonicalOf(b))).toBe(equal)
@@ -92,9 +92,9 @@ describe('causal context as a set of dots', () => {
     )
   })
 
-  test('empty: exactly when the set is', () => {
+  test('empty: exactly when the set is', async () => {
     expect(isEmpty(EMPTY_CONTEXT)).toBe(true)
-    holds(
+    await holds(
       fc.property(anyContext, (context) => {
         expect(isEmpty(context)).toBe(dotsOf(context).size === 0)
       }),
@@ -102,8 +102,8 @@ describe('causal context as a set of dots', () => {
     )
   })
 
-  test('seen up to, and highest seen: the first gap less one, and the greatest counter', () => {
-    holds(
+  test('seen up to, and highest seen: the first gap less one, and the greatest counter', async () => {
+    await holds(
       fc.property(anyContext, fc.integer({ min: 1, max: 5 }), (context, actor) => {
         const counters = [...dotsOf(context)].map((name) => name.split(':').map(Number) as [number, number])
         const own = counters.filter(([of]) => of === actor).map(([, counter]) => counter)
@@ -116,8 +116,8 @@ describe('causal context as a set of dots', () => {
     )
   })
 
-  test('from pairs of any order, doubled, or with counters of 0: the canonical form of what they stand for', () => {
-    holds(
+  test('from pairs of any order, doubled, or with counters of 0: the canonical form of what they stand for', async () => {
+    await holds(
       fc.property(anyPairs, (pairs) => {
         expect(contextFromPairs(pairs)).toEqual(canonicalOf(dotsOf(pairs)))
       }),
@@ -127,8 +127,8 @@ describe('causal context as a set of dots', () => {
 })
 
 describe('causal contexts are values', () => {
-  test('no operation changes what it is given', () => {
-    holds(
+  test('no operation changes what it is given', async () => {
+    await holds(
       fc.property(anyContext, anyContext, anyDot, (a, b, dot) => {
         const before = structuredClone([a, b])
         joinContexts(a, b)
@@ -139,8 +139,8 @@ describe('causal contexts are values', () => {
     )
   })
 
-  test('join with nothing new: gives the very same object, so that equal states cost nothing', () => {
-    holds(
+  test('join with nothing new: gives the very same object, so that equal states cost nothing', async () => {
+    await holds(
       fc.property(anyContext, (context) => {
         expect(joinContexts(context, EMPTY_CONTEXT)).toBe(context)
         expect(joinContexts(EMPTY_CONTEXT, context)).toEqual(context)

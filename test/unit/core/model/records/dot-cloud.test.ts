@@ -1,5 +1,5 @@
 /** Dots beyond a vector, packed: runs of them, and lists that nobody writes. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { EMPTY_CONTEXT, withDot } from '../../../../../src/core/model/records/causal-context.ts'
 import { isCloud } from '../../../../../src/core/model/records/dot-cloud.ts'
@@ -24,8 +24,8 @@ test.each([
   expect(isCloud(cloud)).toBe(false)
 })
 
-test('a list that is made here: is one', () => {
-  holds(
+test('a list that is made here: is one', async () => {
+  await holds(
     fc.property(anyContext, ({ cloud }) => {
       expect(isCloud(cloud)).toBe(true)
     }),

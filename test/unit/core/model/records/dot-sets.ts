@@ -3,7 +3,7 @@
  *
  * The oracle of the tests of causal contexts, and what they draw examples with.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { CausalContext } from '../../../../../src/core/model/records/causal-context.ts'
 
 /** `actor:counter` of each dot. */

@@ -6,7 +6,7 @@
  * comes again to the replica that assigned its dot, with the context of the first time or with a newer one; replicas also
  * exchange whole copies. Clocks are not in step: times come in any order.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { joinContexts, withDot, type CausalContext } from '../../../../../src/core/model/records/causal-context.ts'
 import {
   dotOf,

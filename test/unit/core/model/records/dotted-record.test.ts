@@ -1,5 +1,5 @@
 /** Dotted records against sets of events: what random histories leave in each copy, and the laws of merging. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { contextFromPairs, EMPTY_CONTEXT, withDot } from '../../../../../src/core/model/records/causal-context.ts'
 import {
@@ -54,33 +54,37 @@ function merged(records: readonly DottedRecord[]): DottedRecord {
 }
 
 describe('dotted records and causal histories', () => {
-  test('random histories: every copy, after every move, holds the writes that no known write has seen', SEARCH, () => {
-    const seen = { siblings: 0, retriesOfSiblings: 0, retriesOfReplaced: 0, clouds: 0, replaced: 0 }
-    holds(
-      fc.property(anyMoves, (moves) => {
-        const play = new Play()
-        for (const move of moves) {
-          play.move(move)
-          for (const [home, pair] of play.replicas.entries()) {
-            agrees(pair, play.writes)
-            remembers(pair, home, play.writes)
+  test(
+    'random histories: every copy, after every move, holds the writes that no known write has seen',
+    SEARCH,
+    async () => {
+      const seen = { siblings: 0, retriesOfSiblings: 0, retriesOfReplaced: 0, clouds: 0, replaced: 0 }
+      await holds(
+        fc.property(anyMoves, (moves) => {
+          const play = new Play()
+          for (const move of moves) {
+            play.move(move)
+            for (const [home, pair] of play.replicas.entries()) {
+              agrees(pair, play.writes)
+              remembers(pair, home, play.writes)
+            }
           }
-        }
-        seen.retriesOfSiblings += play.retriesOfSiblings
-        seen.retriesOfReplaced += play.retriesOfReplaced
-        for (const { record } of play.replicas) {
-          if (record.siblings.length > 1) seen.siblings++
-          if (record.context.cloud.length > 0) seen.clouds++
-          if (record.replaced.length > 0) seen.replaced++
-        }
-      }),
-      RUNS,
-    )
-    for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(50)
-  })
+          seen.retriesOfSiblings += play.retriesOfSiblings
+          seen.retriesOfReplaced += play.retriesOfReplaced
+          for (const { record } of play.replicas) {
+            if (record.siblings.length > 1) seen.siblings++
+            if (record.context.cloud.length > 0) seen.clouds++
+            if (record.replaced.length > 0) seen.replaced++
+          }
+        }),
+        RUNS,
+      )
+      for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(50)
+    },
+  )
 
-  test('random histories: all copies merged lose no write but those that a present one has seen', () => {
-    holds(
+  test('random histories: all copies merged lose no write but those that a present one has seen', async () => {
+    await holds(
       fc.property(anyMoves, (moves) => {
         const play = new Play()
         for (const move of moves) play.move(move)
@@ -98,8 +102,8 @@ describe('dotted records and causal histories', () => {
     )
   })
 
-  test('random histories: what was overwritten at a copy never rises there', SEARCH, () => {
-    holds(
+  test('random histories: what was overwritten at a copy never rises there', SEARCH, async () => {
+    await holds(
       fc.property(anyMoves, (moves) => {
         const play = new Play()
         const goneDots = play.replicas.map(() => new Set<string>())
@@ -125,8 +129,8 @@ describe('dotted records and causal histories', () => {
     )
   })
 
-  test('random histories: no dot is assigned to two operations, and no operation has two dots', () => {
-    holds(
+  test('random histories: no dot is assigned to two operations, and no operation has two dots', async () => {
+    await holds(
       fc.property(anyMoves, (moves) => {
         const play = new Play()
         for (const move of moves) play.move(move)
@@ -145,9 +149,9 @@ describe('dotted records and causal histories', () => {
     )
   })
 
-  test('random histories: digests are equal exactly for copies with the same context and the same siblings', () => {
+  test('random histories: digests are equal exactly for copies with the same context and the same siblings', async () => {
     const seen = { equal: 0, different: 0 }
-    holds(
+    await holds(
       fc.property(anyMoves, (moves) => {
         const play = new Play()
         for (const move of moves) play.move(move)
@@ -182,8 +186,8 @@ describe('merging dotted records', () => {
     ]
   })
 
-  test('the order does not matter', () => {
-    holds(
+  test('the order does not matter', async () => {
+    await holds(
       fc.property(threeCopies, ([a, b]) => {
         expect(causal(mergeDotted(a, b))).toEqual(causal(mergeDotted(b, a)))
         expect(digestDotted(mergeDotted(a, b))).toBe(digestDotted(mergeDotted(b, a)))
@@ -192,8 +196,8 @@ describe('merging dotted records', () => {
     )
   })
 
-  test('the grouping does not matter', () => {
-    holds(
+  test('the grouping does not matter', async () => {
+    await holds(
       fc.property(threeCopies, ([a, b, c]) => {
         const left = mergeDotted(mergeDotted(a, b), c)
         const right = mergeDotted(a, mergeDotted(b, c))
@@ -204,8 +208,8 @@ describe('merging dotted records', () => {
     )
   })
 
-  test('doing it twice does not matter', () => {
-    holds(
+  test('doing it twice does not matter', async () => {
+    await holds(
       fc.property(threeCopies, ([a, b]) => {
         const once = mergeDotted(a, b)
         expect(mergeDotted(a, a)).toEqual(a)
@@ -217,8 +221,8 @@ describe('merging dotted records', () => {
     )
   })
 
-  test('nothing that is given is changed', () => {
-    holds(
+  test('nothing that is given is changed', async () => {
+    await holds(
       fc.property(threeCopies, ([a, b]) => {
         const before = structuredClone([a, b])
         mergeDotted(a, b)
@@ -361,14 +365,14 @@ describe('what a replica remembers of its own writes', () => {
   test(
     'any writes at any times: what is remembered, and what may be forgotten, is what a slow list says',
     SEARCH,
-    () => {
+    async () => {
       const step = fc.record({
         mine: fc.boolean(),
         at: fc.integer({ min: 1, max: 25 }),
         blind: fc.oneof({ weight: 1, arbitrary: fc.constant(true) }, { weight: 3, arbitrary: fc.constant(false) }),
       })
       const seen = { full: 0, forgotten: 0, remembered: 0 }
-      holds(
+      await holds(
         fc.property(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), (steps) => {
           let record = EMPTY_RECORD
           /** Everything of its own that was ever replaced, newest first; of the same time, the one replaced later. */

@@ -1,5 +1,5 @@
 /** The hybrid clock: stamps rise whatever the wall does, stay near it, and carry when a millisecond is full. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { HybridClock, stampOf, wallOf } from '../../../../../src/core/model/records/hybrid-time.ts'
 import { holds } from '../../../../support/property.ts'
@@ -29,9 +29,9 @@ test('stamp: the last millisecond of 2092 is still a whole number that doubles h
   expect(stamp + 1 - stamp).toBe(1)
 })
 
-test('clock: walls that stand, jump back and jump ahead give stamps that rise and are no lower than the wall', () => {
+test('clock: walls that stand, jump back and jump ahead give stamps that rise and are no lower than the wall', async () => {
   const walls = fc.array(fc.integer({ min: NOW - 5_000, max: NOW + 5_000 }), { minLength: 1, maxLength: 50 })
-  holds(
+  await holds(
     fc.property(walls, (readings) => {
       const clock = new HybridClock()
       let last = -1
@@ -47,9 +47,9 @@ test('clock: walls that stand, jump back and jump ahead give stamps that rise an
   )
 })
 
-test('clock: stamps that others made are exceeded, and older ones change nothing', () => {
+test('clock: stamps that others made are exceeded, and older ones change nothing', async () => {
   const stamps = fc.array(fc.integer({ min: stampOf(NOW) - 10, max: stampOf(NOW + 100) }), { maxLength: 20 })
-  holds(
+  await holds(
     fc.property(stamps, (observed) => {
       const clock = new HybridClock()
       for (const stamp of observed) clock.observe(stamp)
@@ -68,9 +68,9 @@ test('clock: a millisecond with more than 4096 stamps carries into the next, and
   expect(clock.next(NOW + 2)).toBe(stampOf(NOW + 2))
 })
 
-test('clock: after a wall that was ahead, stamps are near the right one, still rise, and none is given twice', () => {
+test('clock: after a wall that was ahead, stamps are near the right one, still rise, and none is given twice', async () => {
   const walls = fc.array(fc.integer({ min: 0, max: 20 }), { minLength: 1, maxLength: 40 })
-  holds(
+  await holds(
     fc.property(walls, walls, walls, (before, ahead, after) => {
       const clock = new HybridClock()
       const given = before.map((ms) => clock.next(NOW + ms))

@@ -1,5 +1,5 @@
 /** The last writer wins: a total order, so that any order of arrival gives the same winner. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { digestLww, isNewer, mergeLww } from '../../../../../src/core/model/records/lww-record.ts'
 import type { LwwRecord } from '../../../../../src/core/model/records/record.ts'
@@ -22,8 +22,8 @@ test.for([
   expect(isNewer(record(at, op), record(otherAt, otherOp))).toBe(newer)
 })
 
-test('newer: the order is total', () => {
-  holds(
+test('newer: the order is total', async () => {
+  await holds(
     fc.property(anyRecord, anyRecord, anyRecord, (a, b, c) => {
       const same = a.at === b.at && a.op === b.op
       expect([isNewer(a, b), isNewer(b, a), same].filter(Boolean)).toHaveLength(1)
@@ -33,11 +33,11 @@ test('newer: the order is total', () => {
   )
 })
 
-test('merge: any order and grouping, doubles included, gives the greatest by stamp, then operation', () => {
+test('merge: any order and grouping, doubles included, gives the greatest by stamp, then operation', async () => {
   const deliveries = fc
     .array(anyRecord, { minLength: 1, maxLength: 8 })
     .chain((records) => fc.tuple(fc.constant(records), fc.shuffledSubarray([...records, ...records], { minLength: 1 })))
-  holds(
+  await holds(
     fc.property(deliveries, ([records, delivered]) => {
       const oracle = [...records].toSorted((a, b) => b.at - a.at || b.op - a.op)[0]
       const everything = [...delivered, ...records]
@@ -55,8 +55,8 @@ test('merge: of the same write twice, the first object comes back', () => {
   expect(mergeLww(a, record(1, 1))).toBe(a)
 })
 
-test('digest: equal exactly for the same write', () => {
-  holds(
+test('digest: equal exactly for the same write', async () => {
+  await holds(
     fc.property(anyRecord, anyRecord, (a, b) => {
       expect(digestLww(a) === digestLww(b)).toBe(a.at === b.at && a.op === b.op)
     }),

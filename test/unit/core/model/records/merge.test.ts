@@ -1,5 +1,5 @@
 /** What both kinds of record have in common, and the clock contexts of `lww`, ordered as their records are. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   clockContext,
@@ -68,8 +68,8 @@ describe('clock contexts', () => {
     .tuple(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 1, max: 4 }))
     .map(([at, op]) => latest(at, op))
 
-  test('one covers another exactly when its record is the same or wins', () => {
-    holds(
+  test('one covers another exactly when its record is the same or wins', async () => {
+    await holds(
       fc.property(anyLatest, anyLatest, (a, b) => {
         expect(covers(contextOf(a), contextOf(b))).toBe(mergeLww(b, a) === a || (a.at === b.at && a.op === b.op))
       }),
@@ -77,8 +77,8 @@ describe('clock contexts', () => {
     )
   })
 
-  test('two joined are the context of the record that wins', () => {
-    holds(
+  test('two joined are the context of the record that wins', async () => {
+    await holds(
       fc.property(anyLatest, anyLatest, (a, b) => {
         expect(joinContexts(contextOf(a), contextOf(b))).toEqual(contextOf(mergeLww(a, b)))
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { crc32c, isOneByteOff, unmask } from '../../../../../src/runtime/storage/disk/crc32c.ts'
 import { holds } from '../../../../support/property.ts'
@@ -24,9 +24,9 @@ describe('crc32c', () => {
     expect(crc32c(bytes, { start: 0, end: bytes.length })).toBe(crc)
   })
 
-  it('any part of any bytes: is what the definition gives', () => {
+  it('any part of any bytes: is what the definition gives', async () => {
     const cut = fc.tuple(fc.uint8Array({ maxLength: 100 }), fc.nat(100), fc.nat(100))
-    holds(
+    await holds(
       fc.property(cut, ([bytes, a, b]) => {
         const start = Math.min(a, b, bytes.length)
         const end = Math.min(Math.max(a, b), bytes.length)
@@ -35,8 +35,8 @@ describe('crc32c', () => {
     )
   })
 
-  it('unmask: undoes what LevelDB does to a checksum it stores', () => {
-    holds(
+  it('unmask: undoes what LevelDB does to a checksum it stores', async () => {
+    await holds(
       fc.property(fc.nat(0xffffffff), (crc) => {
         const stored = (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0
         expect(unmask(stored)).toBe(crc)
@@ -50,8 +50,8 @@ describe('one byte off', () => {
   const masked = (crc: number): number => (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0
   const checkOf = (all: Uint8Array): number => masked(crc32c(all, { start: 0, end: all.length }))
 
-  it('any byte that changed, or any of the checksum: is recognised', () => {
-    holds(
+  it('any byte that changed, or any of the checksum: is recognised', async () => {
+    await holds(
       fc.property(bytes, fc.nat(), fc.integer({ min: 1, max: 255 }), (all, place, change) => {
         const stored = checkOf(all)
         const at = place % all.length

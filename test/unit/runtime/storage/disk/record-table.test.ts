@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { RecordChange, StoredRecord } from '../../../../../src/core/model/records/record.ts'
 import { RecordTable } from '../../../../../src/runtime/storage/disk/record-cache.ts'
@@ -128,13 +128,13 @@ describe('record table', () => {
     expect([textOf(before), read(table, 'key')]).toEqual(['old', 'new'])
   })
 
-  it('any changes and reads: what waits is there, what is there is the latest, and the bound holds for the rest', () => {
+  it('any changes and reads: what waits is there, what is there is the latest, and the bound holds for the rest', async () => {
     const step = fc.record({
       kind: fc.constantFrom('stage', 'found', 'get', 'settle'),
       number: fc.nat(20),
       size: fc.nat(900),
     })
-    holds(
+    await holds(
       fc.property(fc.array(step, { maxLength: 300, size: 'max' }), (steps) => {
         const table = new RecordTable(5_000)
         const waiting: { readonly key: string; readonly entry: number }[] = []

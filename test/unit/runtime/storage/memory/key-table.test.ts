@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { compareKeys } from '../../../../../src/core/base/key-order.ts'
 import { positionHash, hashPositionOf, type PositionRange } from '../../../../../src/core/model/hash-tree/hash-tree.ts'
@@ -66,9 +66,9 @@ function rangesOf(key: string): readonly PositionRange[] {
 }
 
 describe('key table', () => {
-  it('any keys added and removed: are found as in a map, and by place', () => {
+  it('any keys added and removed: are found as in a map, and by place', async () => {
     const key = fc.string({ unit: fc.constantFrom('a', 'b', 'é', 'Ã', '©', '😀', '\uffff'), maxLength: 4 })
-    holds(
+    await holds(
       fc.property(fc.array(key, { maxLength: 600, size: 'max' }), key, (changes, other) => {
         const tried = new Tried()
         for (const each of changes) {

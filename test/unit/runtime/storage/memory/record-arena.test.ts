@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { ByteWriter } from '../../../../../src/runtime/codec/bytes.ts'
 import { RecordArena } from '../../../../../src/runtime/storage/memory/record-arena.ts'
@@ -34,9 +34,9 @@ describe('record arena', () => {
     expect(view.equals(bytesFor(1, 10_000))).toBe(true)
   })
 
-  it('any adds and replacements: give back what was stored last, within the promised memory', SEARCH, () => {
+  it('any adds and replacements: give back what was stored last, within the promised memory', SEARCH, async () => {
     const size = fc.oneof({ weight: 20, arbitrary: fc.nat(2000) }, { weight: 1, arbitrary: fc.nat(300_000) })
-    holds(
+    await holds(
       fc.property(fc.array(fc.record({ record: fc.nat(300), size }), { maxLength: 800, size: 'max' }), (writes) => {
         const arena = new RecordArena(() => {})
         const model: Buffer[] = []
@@ -69,9 +69,9 @@ describe('record arena', () => {
     for (const record of records) expect(views[record]?.equals(bytesFor(record, 640))).toBe(true)
   })
 
-  it('any adds, replacements and removals: keep the memory promised, and numbers are used again', SEARCH, () => {
+  it('any adds, replacements and removals: keep the memory promised, and numbers are used again', SEARCH, async () => {
     const step = fc.record({ kind: fc.constantFrom('add', 'replace', 'remove'), pick: fc.nat(), size: fc.nat(20_000) })
-    holds(
+    await holds(
       fc.property(fc.array(step, { maxLength: 800, size: 'max' }), (steps) => {
         const arena = new RecordArena(() => {})
         const model = new Map<number, Buffer>()

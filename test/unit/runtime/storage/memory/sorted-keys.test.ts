@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compareKeys } from '../../../../../src/core/base/key-order.ts'
 import { SortedKeys } from '../../../../../src/runtime/storage/memory/sorted-keys.ts'
@@ -48,9 +48,9 @@ function walked(keys: Keys, from: string, limit = Infinity): readonly string[] {
 }
 
 describe('sorted keys', () => {
-  it('keys added in any order between walks: are walked in code-point order from any place', () => {
+  it('keys added in any order between walks: are walked in code-point order from any place', async () => {
     const key = fc.string({ unit: 'grapheme', maxLength: 4 })
-    holds(
+    await holds(
       fc.property(fc.uniqueArray(key, { maxLength: 200 }), key, fc.nat(50), (added, from, limit) => {
         const keys = new Keys()
         for (const [i, each] of added.entries()) {
@@ -65,10 +65,10 @@ describe('sorted keys', () => {
     )
   })
 
-  it('keys added and removed in any order between walks: are walked as a sorted set would be', () => {
+  it('keys added and removed in any order between walks: are walked as a sorted set would be', async () => {
     const key = fc.string({ unit: fc.constantFrom('a', 'b', '\uffff', '😀'), maxLength: 3 })
     const change = fc.record({ key, settled: fc.option(fc.nat(5)) })
-    holds(
+    await holds(
       fc.property(fc.array(change, { maxLength: 300, size: 'max' }), key, (changes, from) => {
         const keys = new Keys()
         const model = new Set<string>()
