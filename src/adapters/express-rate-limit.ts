@@ -1,5 +1,6 @@
 /** Request counters for express-rate-limit, `rateLimit({ limit: 100, store: new QuorateRateLimit(hits) })`. */
 import type { CpKeyspace } from '../api/keyspaces/cp-keyspace.ts'
+import { clearKeys } from '../api/maps/clear.ts'
 import { throwRepeatable, unrepeatable } from '../api/calls/call-errors.ts'
 
 /** The stored state of each client. */
@@ -53,7 +54,8 @@ export class QuorateRateLimit {
   }
 
   async resetAll(): Promise<void> {
-    for await (const { key } of this.#hits.scan()) await this.resetKey(key)
+    const { inFlightMax } = this.#hits.source.config.limits
+    await clearKeys(this.#hits.list('keys'), (key) => this.resetKey(key), { onProgress: () => {}, inFlightMax })
   }
 
   async #count(key: string, change: number): Promise<Hits> {

@@ -3,6 +3,7 @@
  * `session({ store: quorateSessions(session, store.map('sessions')), secret })`.
  */
 import type { EventEmitter } from 'node:events'
+import { isDeepStrictEqual } from 'node:util'
 import { QuorateError } from '../core/base/errors.ts'
 import { errorFrom } from '../core/base/shape.ts'
 import { TTL_MS_MAX } from '../core/model/options/options.ts'
@@ -36,7 +37,15 @@ export interface SessionPackage<Base> {
 /** The time to live of a session whose cookie ends with the browser. */
 const BROWSER_MS = 86_400_000
 
-class SessionGone extends Error {}
+/** A touch writes nothing if it would move the expiry by less than this share of the time to live, and by less than this time. */
+const IDLE_SHARE = 1 / 100
+const IDLE_MS_MAX = 60_000
+
+interface Renewal extends SessionData {
+  readonly ttlMs: number
+  /** Whether the stored cookie differs only in its date. */
+  readonly isSame: boolean
+}
 
 /** @param session the package express-session itself, whose stores have methods of their own. */
 export function quorateSessions<Base extends EventEmitter>(
@@ -48,29 +57,33 @@ export function quorateSessions<Base extends EventEmitter>(
     // Sessions have methods, and define their stored form with `toJSON`.
     await sessions.set(id, JSON.parse(JSON.stringify(given)) as SessionData, ttlOf(given)).catch(throwRepeatable)
   }
-  const touch = async (id: string, given: SessionData): Promise<void> => {
-    const { cookie } = JSON.parse(JSON.stringify(given)) as SessionData
-    const change = (stored: SessionData | undefined): SessionData => {
-      if (stored === undefined) throw new SessionGone()
-      return { ...stored, cookie }
-    }
-    const touched = sessions.update(id, change, ttlOf(given)).catch((error: unknown) => {
-      // A map with `conflicts: 'lww'` refuses a strict update.
+  // A touch changes only the key's expiry, so that is the date of the cookie.
+  const read = async (id: string): Promise<SessionData | null> => {
+    const { value, expiresAt } = await sessions.details(id)
+    if (!value?.cookie?.expires || expiresAt === undefined) return value ?? null
+    return { ...value, cookie: { ...value.cookie, expires: expiresAt.toISOString() } }
+  }
+  const renew = async (id: string, { cookie, ttlMs, isSame }: Renewal): Promise<void> => {
+    const change = (stored: SessionData | undefined): SessionData | undefined => stored && { ...stored, cookie }
+    await (isSame ? sessions.expire(id, ttlMs) : sessions.update(id, change, { ttlMs })).catch((error: unknown) => {
+      // A map with `conflicts: 'lww'` refuses both.
       if (!(error instanceof QuorateError) || error.code !== 'QUORATE_INVALID_OPTION') throw error
-      return sessions.update(id, change, { ...ttlOf(given), level: 'one' })
-    })
-    await touched.catch((error: unknown) => {
-      if (!(error instanceof SessionGone)) throwRepeatable(error)
+      return sessions.update(id, change, { ttlMs, level: 'one' })
     })
   }
+  const touch = async (id: string, given: SessionData): Promise<void> => {
+    const cookie = JSON.parse(JSON.stringify(given.cookie)) as SessionData['cookie']
+    const { value, expiresAt } = await sessions.details(id)
+    if (value === undefined) return
+    const { ttlMs } = ttlOf(given)
+    const movesMs = Math.abs(Date.now() + ttlMs - (expiresAt?.getTime() ?? Infinity))
+    const isSame = isDeepStrictEqual(settingsOf(cookie), settingsOf(value.cookie))
+    if (!isSame || movesMs >= Math.min(IDLE_SHARE * ttlMs, IDLE_MS_MAX)) await renew(id, { cookie, ttlMs, isSame })
+  }
   const calls: SessionCalls = {
-    get: (id, answer) =>
-      callBack(
-        sessions.get(id).then((found) => found ?? null),
-        answer,
-      ),
+    get: (id, answer) => callBack(read(id), answer),
     set: (id, given, answer) => callBack(write(id, given), answer),
-    touch: (id, given, answer) => callBack(touch(id, given), answer),
+    touch: (id, given, answer) => callBack(touch(id, given).catch(throwRepeatable), answer),
     destroy: (id, answer) =>
       callBack(
         sessions
@@ -86,6 +99,11 @@ export function quorateSessions<Base extends EventEmitter>(
       ),
   }
   return Object.assign(new (session.Store as new () => Base)(), calls)
+}
+
+/** All of a cookie but its date. A request can change that without changing the session, as in "remember me". */
+function settingsOf(cookie: SessionData['cookie'] | undefined): object {
+  return { ...cookie, expires: Boolean(cookie?.expires) }
 }
 
 /** A cookie ends with the browser if it has no date: `expires` is `false` or missing, or invalid after a `maxAge` of `Infinity`. */

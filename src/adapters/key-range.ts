@@ -49,19 +49,3 @@ export function textBefore(text: string): string {
   const rest = text.slice(0, -1)
   return last === 0 ? rest : rest + String.fromCharCode(last - 1) + TOP
 }
-
-/** A text strictly between the ends of a range; `undefined` if there is none. Bisects at the first differing byte. */
-export function middleOf({ from, end }: KeyRange): string | undefined {
-  let at = 0
-  while (at < from.length && from[at] === end[at]) at++
-  const shared = from.slice(0, at)
-  const [low, high] = [at < from.length ? from.charCodeAt(at) : -1, end.charCodeAt(at)]
-  if (high - low > 1) return shared + String.fromCharCode((low + high) >> 1)
-  if (end.length > at + 1) return shared + String.fromCharCode(high)
-  if (low < 0) return undefined
-  for (at++; at < from.length; at++) {
-    const byte = from.charCodeAt(at)
-    if (byte < 0xff) return from.slice(0, at) + String.fromCharCode((byte + 0x101) >> 1)
-  }
-  return `${from}\u0080`
-}

@@ -6,16 +6,7 @@
  */
 import { AbstractIterator, AbstractLevel, type AbstractDatabaseOptions } from 'abstract-level'
 import type { ReplicatedMap } from '../api/maps/map.ts'
-import {
-  keyOfText,
-  middleOf,
-  rangeOf,
-  textBefore,
-  textBehind,
-  textOfKey,
-  type KeyRange,
-  type RangeOptions,
-} from './key-range.ts'
+import { keyOfText, rangeOf, textBefore, textBehind, textOfKey, type KeyRange, type RangeOptions } from './key-range.ts'
 import { throwRepeatable } from '../api/calls/call-errors.ts'
 
 export type { AbstractDatabaseOptions, AbstractLevel } from 'abstract-level'
@@ -147,34 +138,15 @@ class LevelIterator<K, V> extends AbstractIterator<QuorateLevel<K, V>, K, V> {
   }
 }
 
-/** The entries of a range. A scan goes upwards, so for the other direction ranges are halved until they fit a page. */
-async function* pagesOf(map: ReplicatedMap<Buffer>, range: KeyRange, reverse: boolean): AsyncGenerator<Page> {
-  const left = [range]
-  for (let next = left.pop(); next !== undefined; next = left.pop()) {
-    const { from, end } = next
-    if (from >= end) continue
-    const { page, isWhole } = await firstPage(map, next)
-    const behind = textBehind(page.at(-1)?.[0] ?? from)
-    if (isWhole || !reverse) yield reverse ? page.toReversed() : page
-    if (isWhole) continue
-    if (!reverse) left.push({ from: behind, end })
-    else {
-      const middle = middleOf({ from: behind, end }) ?? behind
-      left.push({ from, end: behind }, { from: behind, end: middle }, { from: middle, end })
-    }
+/** The entries of a range. Each page is a scan of its own, so that an idle iterator holds nothing open. */
+async function* pagesOf(map: ReplicatedMap<Buffer>, { from, end }: KeyRange, reverse: boolean): AsyncGenerator<Page> {
+  if (from >= end) return
+  const range = { after: textBefore(from), before: end }
+  for (;;) {
+    const page = await Array.fromAsync(map.entries({ ...range, reverse, limit: PAGE }))
+    yield page
+    const last = page[PAGE - 1]
+    if (last === undefined) return
+    range[reverse ? 'before' : 'after'] = last[0]
   }
-}
-
-/** `isWhole` says whether the page covers the whole range. */
-async function firstPage(
-  map: ReplicatedMap<Buffer>,
-  { from, end }: KeyRange,
-): Promise<{ readonly page: Page; readonly isWhole: boolean }> {
-  const page: Page[number][] = []
-  for await (const entry of map.entries({ after: textBefore(from), limit: PAGE + 1 })) {
-    if (entry[0] >= end) break
-    if (page.length === PAGE) return { page, isWhole: false }
-    page.push(entry)
-  }
-  return { page, isWhole: true }
 }

@@ -417,8 +417,8 @@ export class ReplicaHost {
     this.#scans++
     const { replica, storage } = this.#config
     try {
-      const { keyspace, prefix, after, limit } = request
-      const range = { keyspace, prefix, after, limit, sizeBytesMax: SCAN_BYTES_MAX }
+      const { keyspace, prefix, after, limit, isReverse } = request
+      const range = { keyspace, prefix, after, limit, isReverse, sizeBytesMax: SCAN_BYTES_MAX }
       const isLive = request.kind === 'scan-live'
       const page = await (isLive ? storage.scanLive({ ...range, nowMs: request.wallMs }) : storage.scan(range))
       if (this.#failed) return

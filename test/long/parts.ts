@@ -26,6 +26,10 @@ export const PARTS: Readonly<Record<string, Part>> = {
     has: 'searches of the simulator and of models, over many seeds and orders',
     args: [...VITEST, '--project', 'searches'],
   },
+  branches: {
+    has: '30 fresh runs of the search, and the branches that concern stored data and were never taken',
+    args: script('test/search/main.ts', '--runs', '30', '--branches'),
+  },
   examples: {
     has: 'the stories that try few examples in .ci/run, with many',
     args: [...VITEST, '--mode', 'effort', 'test/stories/', 'test/real/'],

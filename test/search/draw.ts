@@ -8,6 +8,7 @@ import {
   BREAKS,
   DELETES,
   EVENTS,
+  EVERYDAY_STORIES,
   FLAWS,
   HAMPERED_STARTS,
   isAmong,
@@ -55,14 +56,55 @@ export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
   if (seed % 5 === 3) return { style, seed, ...underLoad(dice) }
   if (seed % 10 === 4) return { style, seed, ...ofStarts(dice) }
   if (seed % 20 === 9 || seed % 20 === 11) return { style, seed, ...ofDeploys(dice) }
+  if (seed % 10 === 7) return { style, seed, ...ofCollection(dice) }
   const drawn = seed % 10 === 2 || seed % 10 === 6 ? overZones(dice) : overlapping(dice)
   return {
     style,
     seed,
     ...drawn,
     setting: withSettingsOfStart(seed, drawn),
-    steps: [...drawn.steps, ...setCallsOf(dice, drawn)].toSorted((a, b) => a.atMs - b.atMs),
+    steps: [...drawn.steps, ...setCallsOf(dice, drawn), ...everydayOf(dice, drawn.steps)].toSorted(
+      (a, b) => a.atMs - b.atMs,
+    ),
   }
+}
+
+function everydayOf(dice: Dice, steps: readonly Step[]): Step[] {
+  const forMs = endOf(steps.filter((step) => 'at' in step)) + 3_000
+  return EVERYDAY_STORIES.filter(() => dice.oneIn(2)).map((kind) => ({ kind, first: dice.below(9), forMs, atMs: 0 }))
+}
+
+/**
+ * A fleet with a short grace period lives until expired values are freed and tombstones are collected. One replica misses the first
+ * calls, so that hints, offers and catch-up meet both.
+ */
+function ofCollection(dice: Dice): Omit<Overlapping, 'seed'> {
+  const { bytesPerMs: _, ageMs: __, size: ___, ...drawn } = recommendedOf(dice)
+  const setting: Setting = { ...drawn, pods: dice.one(3, 4, 4), hasShortGrace: true, isTuned: true }
+  const kinds = [
+    dice.one('cut', 'outage'),
+    dice.one('crash', 'stop', 'pause', 'full disk', 'snapshot'),
+    dice.one('scale', 'rollout'),
+  ] as const
+  const events = kinds.map((kind, at): Timed => {
+    const { flaw: _flaw, ...event } = eventOf(dice, kind, setting)
+    const forMs = at === 0 ? dice.one(3_000, 12_000) : Math.min(event.forMs, 12_000)
+    return { ...event, forMs, atMs: at === 0 ? 400 : dice.below(FREEING_MS - 30_000) }
+  })
+  // A stand-in restarts while it holds hints.
+  events.push({ kind: 'crash', at: dice.below(setting.pods), forMs: 500, atMs: 2_500 })
+  const maps = {
+    p: { mode: 'ap', sloppy: true, ...dice.one({}, { conflicts: 'lww' }) },
+    q: dice.one<MapPlan>({ mode: 'cp' }, { mode: 'cp', leader: true }, { mode: 'ap' }),
+  } as const
+  const stories = (['cache', 'fences', 'alter and drop', 'restore'] as const).map((kind): Step => ({
+    kind,
+    first: dice.below(9),
+    forMs: FREEING_MS,
+    atMs: 0,
+  }))
+  const calls = [...callsOf(dice, { setting, maps, events }), ...streamOf(dice, maps, events)]
+  return { setting, maps, steps: [...events, ...calls, ...stories].toSorted((a, b) => a.atMs - b.atMs) }
 }
 
 /** Half of the runs on volumes are past the time of their first start. Half of those that can shrink to one pod have a minimum for that. */

@@ -10,6 +10,7 @@ import type { Output } from '../../src/cli/terminal/output.ts'
 import { runInPool, type Pool } from '../../src/tools/processes/pool.ts'
 import { inFolder } from './platform/platform.ts'
 import { runScript } from '../support/script.ts'
+import { branchesOf, linesOf } from './branches.ts'
 import { drawPlan } from './draw.ts'
 import { EXCEPTIONS } from './history.ts'
 import { KINDS, kindsOf, tableOf } from './kinds.ts'
@@ -38,6 +39,7 @@ const command: Command = {
     'short-grace': { help: 'skip the seeds of runs with the default grace period of tombstones' },
     with: { value: 'KINDS', help: 'skip the seeds of runs that lack one of these kinds of the table, as in cut+lww' },
     shrink: { value: 'SECONDS', help: `time for shrinking each finding, ${SHRINK_MS / 1_000} by default` },
+    branches: { help: 'list the branches of src/core that concern stored data, and that no run has taken' },
     plan: { value: 'JSON', help: 'run this plan, as a finding has printed it' },
   },
   notes:
@@ -86,6 +88,7 @@ async function poolIn(folder: string, size: number): Promise<Pool> {
   writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }')
   await build({
     entryPoints: [near('worker.ts')],
+    absWorkingDir: near('../..'),
     outfile,
     bundle: true,
     packages: 'external',
@@ -124,6 +127,8 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
   const runs = input.number('runs', WHOLE) ?? 1
   const shrinkMs = 1_000 * (input.number('shrink', { min: 0, max: 86_400 }) ?? SHRINK_MS / 1_000)
   const pool = await poolIn(folder, Math.min(runs, input.number('workers', WHOLE) ?? availableParallelism()))
+  const counted = { bundle: fileURLToPath(pool.beside), folder: path.join(folder, 'counts') }
+  if (input.flag('branches')) process.env['NODE_V8_COVERAGE'] = counted.folder
   const [styles, kinds, exceptions, pairs, reached]: [Counts, Counts, Counts, Counts, Counts] = [{}, {}, {}, {}, {}]
   const findings: { readonly seed: number; readonly story: string }[] = []
   const startedAtMs = performance.now()
@@ -154,8 +159,10 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
   })
   const seconds = Math.round((performance.now() - startedAtMs) / 1_000)
   const excepted = Object.entries(EXCEPTIONS).filter(([name]) => name in exceptions)
+  const branches = input.flag('branches') ? branchesOf(counted) : undefined
   const lines = [
     ...(runs > 1 && writes > 0 ? [tableOf(pairs), ''] : []),
+    ...(branches === undefined ? [] : linesOf(branches)),
     ...Object.entries(styles).map(([style, all]) => row(all, `runs of the style ${style}`)),
     ...(writes > 0
       ? [
@@ -170,7 +177,22 @@ async function search(input: Input, output: Output, folder: string): Promise<voi
     `${ended} runs from seed ${seed} in ${seconds} s: ${findings.length} with findings`,
   ]
   output.print(
-    { seed, runs: ended, seconds, styles, writes, served, calls, excused, kinds, exceptions, reached, findings, pairs },
+    {
+      seed,
+      runs: ended,
+      seconds,
+      styles,
+      writes,
+      served,
+      calls,
+      excused,
+      kinds,
+      exceptions,
+      reached,
+      findings,
+      pairs,
+      branches,
+    },
     lines.join('\n'),
   )
   if (findings.length > 0) process.exitCode = 1

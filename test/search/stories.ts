@@ -12,7 +12,8 @@ import type { Story } from './plan.ts'
 import { tellSession } from './sessions.ts'
 import type { Caller } from './site.ts'
 import { Teller, type Stage, type Told } from './teller.ts'
-import { tellCache, tellTallies } from './years.ts'
+import { tellInbox, tellLogout, tellTags } from './everyday.ts'
+import { tellCache, tellFences, tellTallies, tellTwins } from './years.ts'
 
 export function tell(story: Story, stage: Stage): Promise<unknown> {
   const teller = new Teller(story, stage)
@@ -45,7 +46,18 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
     case 'tallies':
       return tellTallies(teller)
     case 'cache':
-      return tellCache(teller)
+      return Promise.all([tellCache(teller), tellTwins(teller)])
+    case 'fences':
+      return Promise.all([tellFences(teller, 'fenced', {}), tellFences(teller, 'led-fenced', { leader: true })])
+    case 'inbox':
+      return Promise.all([tellInbox(teller, 'inbox', {}), tellInbox(teller, 'cp-inbox', { mode: 'cp' })])
+    case 'logout':
+      return Promise.all([
+        tellLogout(teller, 'merged-logins', { resolve: (siblings) => Math.max(...siblings) }),
+        tellLogout(teller, 'cp-logins', { mode: 'cp' }),
+      ])
+    case 'tags':
+      return tellTags(teller)
   }
 }
 
@@ -217,6 +229,8 @@ async function tellAlterAndDrop(teller: Teller): Promise<void> {
       teller.report('seen/redefined', `after ${after}, get returns ${told.value}, and not ${value}`)
   }
   if (!(await teller.call('scratch.set(note)', (store) => scratch(store).set('note', 'first'))).isOk) return
+  // What a replica keeps of collected and expiring keys has to go with the map.
+  await teller.call('scratch: a key that expires', (store) => scratch(store).set('draft', 'first', { ttlMs: 1_000 }))
   await sleep(teller.leftMs / 3)
   const options = Math.random() < 0.5 ? { n: 2 } : { r: 1, w: 3 }
   const alter = (store: Store): Promise<unknown> =>

@@ -66,3 +66,38 @@ export async function tellCache(teller: Teller): Promise<void> {
     }),
   )
 }
+
+/** Each key has two siblings, of which one expires and is freed. The other stays, also where it ranks lower. */
+export async function tellTwins(teller: Teller): Promise<void> {
+  const twins = (store: Store) => store.keyspace<string>('twins')
+  const orders = { 'short-first': ['short', 'long'], 'long-first': ['long', 'short'] }
+  for (const [key, values] of Object.entries(orders))
+    for (const value of values) {
+      const put = (store: Store): Promise<unknown> =>
+        twins(store).put(key, value, { ttlMs: value === 'short' ? SHORT_MS : Infinity })
+      if (!(await teller.call(`twins.put(${key}, ${value})`, put)).isOk) return
+    }
+  await sleep(teller.leftMs)
+  for (const key of Object.keys(orders)) {
+    const told = await teller.call(`twins.get(${key})`, async (store) => (await twins(store).get(key)).siblings.join())
+    if (told.isOk && told.value !== 'long')
+      teller.report('seen/expiry', `${key} of twins has [${told.value}], and not its lasting sibling`)
+  }
+}
+
+/** Keys with a fencing token are deleted or expire. Long afterwards they still refuse a lower token. */
+export async function tellFences(teller: Teller, name: string, options: { readonly leader?: true }): Promise<void> {
+  const jobs = (store: Store): ReplicatedMap<string> => store.map<string>(name, { mode: 'cp', ...options })
+  const fenced = await teller.call(`${name}: fill`, async (store) => {
+    await jobs(store).set('deleted', 'new', { fence: 2 })
+    await jobs(store).delete('deleted', { fence: 2 })
+    await jobs(store).set('expired', 'new', { fence: 2, ttlMs: SHORT_MS })
+    await jobs(store).set('unfenced', 'new', { ttlMs: SHORT_MS })
+  })
+  if (!fenced.isOk) return
+  await sleep(teller.leftMs)
+  for (const key of ['deleted', 'expired']) {
+    const told = await teller.call(`${name}.set(${key}, fence 1)`, (store) => jobs(store).set(key, 'old', { fence: 1 }))
+    if (told.isOk) teller.report('one/fence', `${key} of ${name} takes the token 1 after the token 2`)
+  }
+}

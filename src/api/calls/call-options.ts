@@ -1,6 +1,7 @@
 /**
  * What the application may say with a call, and how it is checked.
  */
+import type { ScanStart } from '../../core/base/key-order.ts'
 import { invalid, ofRetry, QuorateError } from '../../core/base/errors.ts'
 import { errorFrom, isThenable, shown } from '../../core/base/shape.ts'
 import { checkFields, checkTimeout, checkTtl, type Repair } from '../../core/model/options/options.ts'
@@ -81,6 +82,10 @@ export interface ScanOptions extends CallOptions {
   readonly prefix?: string | undefined
   /** Only keys that come after this key. */
   readonly after?: string | undefined
+  /** Only keys that come before this key. */
+  readonly before?: string | undefined
+  /** Whether the highest key comes first. The last key of a page is then the `before` of the next. False by default. */
+  readonly reverse?: boolean | undefined
   /** The maximum number of entries. All by default. */
   readonly limit?: number | undefined
   /** The level at which every key is read. The keyspace's read quorum by default. */
@@ -145,8 +150,17 @@ export const UPDATE_FIELDS: readonly string[] = [...PUT_FIELDS, 'r', 'read']
 export const LOOK_FIELDS: readonly string[] = [...CALL_FIELDS, 'maxStaleMs']
 export const CHANGE_FIELDS: readonly string[] = ['ifRevision', 'operation', 'fence', 'ttlMs', 'signal', 'timeoutMs']
 export const TRANSACT_FIELDS: readonly string[] = ['fence', 'ttlMs', 'signal', 'timeoutMs']
-export const RANGE_FIELDS: readonly string[] = ['signal', 'timeoutMs', 'prefix', 'after', 'limit']
-export const SCAN_FIELDS: readonly string[] = [...CALL_FIELDS, 'r', 'read', 'prefix', 'after', 'limit']
+export const RANGE_FIELDS: readonly string[] = ['signal', 'timeoutMs', 'prefix', 'after', 'before', 'reverse', 'limit']
+export const SCAN_FIELDS: readonly string[] = [
+  ...CALL_FIELDS,
+  'r',
+  'read',
+  'prefix',
+  'after',
+  'before',
+  'reverse',
+  'limit',
+]
 
 /** The opening of a keyspace, for one call: it goes on for others when this one stops waiting. */
 export function within<T>(opening: Promise<T>, { signal, timeoutMs }: CallOptions): Promise<T> {
@@ -452,17 +466,27 @@ export function checkChange(change: unknown): void {
   if (typeof change !== 'function') throw invalid(`change is ${shown(change)}: use a function`)
 }
 
-/** Where a scan goes: throws for texts that are no part of a key, and for what is no number of entries. */
+/** @internal The checked range of a scan. */
+export interface ScannedRange extends ScanStart {
+  /** The scan ends before it reaches this key. */
+  readonly until?: string | undefined
+  readonly limit: number
+}
+
+/** @internal Where a scan goes: throws for texts that are no part of a key, and for what is no number of entries. */
 export function rangeOf(
-  { prefix = '', after = '', limit = Infinity }: ScanOptions,
+  { prefix = '', after = '', before = '', reverse = false, limit = Infinity }: ScanOptions,
   limits: KeyLimits,
-): { readonly prefix: string; readonly after: string; readonly limit: number } {
+): ScannedRange {
   checkText('prefix', prefix, limits)
   checkText('after', after, limits)
+  checkText('before', before, limits)
+  if (typeof reverse !== 'boolean') throw invalid(`reverse is ${shown(reverse)}: use true or false`)
   if (limit !== Infinity && !(Number.isInteger(limit) && limit >= 0)) {
     throw invalid(`limit is ${String(limit)}: use a whole number of entries`)
   }
-  return { prefix, after, limit }
+  const [start, end] = reverse ? [before, after] : [after, before]
+  return { prefix, after: start, until: end || undefined, isReverse: reverse, limit }
 }
 
 /**
@@ -523,6 +547,8 @@ export interface Lifetime {
   readonly ttlMs?: number | undefined
   /** In Unix milliseconds. */
   readonly expires?: number | undefined
+  /** Whether the write changes nothing else. */
+  readonly isRenewal?: boolean | undefined
 }
 
 /** The `ttlMs` of an update in an AP keyspace, which keeps the expiry unless the call or its handle names one. */

@@ -173,6 +173,11 @@ export class AnswerSizes {
     return this.#count === 0 ? this.#guess : this.#bytes / this.#count
   }
 
+  /** How many such reads may be under way together. */
+  get atOnce(): number {
+    return BYTES_AT_ONCE / Math.max(1, this.likely)
+  }
+
   add(bytes: number): void {
     this.#bytes += bytes
     this.#count++

@@ -44,6 +44,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   readonly level: Level | undefined
   readonly repair: Repair | undefined
   readonly maxStaleMs: number | undefined
+  readonly omitsValues: boolean
   readonly atLeast: CausalContext | undefined
   readonly exposedIn: Exposure | undefined
   readonly #reader: Reader<V>
@@ -58,6 +59,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
     this.level = asked.level
     this.repair = asked.repair
     this.maxStaleMs = asked.maxStaleMs
+    this.omitsValues = (reading as unknown) === asPresenceAlone && asked.maxStaleMs === undefined
     this.atLeast = session?.seen(asked.keyspace.name, asked.key)
     this.exposedIn = session?.exposedIn(asked.keyspace.name, asked.key)
     this.#reader = reader
@@ -65,7 +67,7 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
   }
 
   override finish(result: GetResult): Out {
-    this.#reader.session?.read(this.keyspace.name, this.key, result, this.atLeast)
+    if (result.needsValues !== true) this.#reader.session?.read(this.keyspace.name, this.key, result, this.atLeast)
     return this.#reading(result, this)
   }
 
@@ -76,6 +78,16 @@ export class ApGet<V, Out> extends Finisher<Out> implements GetCall {
 
 export function asEntry<V>(result: GetResult, call: EntryMaker<V>): Entry<V> {
   return call.entryOf(result)
+}
+
+/** Whether a map has the key. */
+export function asPresence<V>(result: GetResult, call: EntryMaker<V>): boolean {
+  return call.entryOf(result).hasNewest
+}
+
+/** The same from a read that fetches no values; `undefined` if one with values has to repair the key. */
+export function asPresenceAlone<V>(result: GetResult, call: EntryMaker<V>): boolean | undefined {
+  return result.needsValues === true ? undefined : asPresence(result, call)
 }
 
 /** The encoded value where that says all, and otherwise the entry. */

@@ -6,7 +6,7 @@
  */
 import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { isThenable, shown } from '../../core/base/shape.ts'
-import type { RegisterChange, Visible } from '../../core/model/paxos/change.ts'
+import { REMOVED, type RegisterChange, type Visible } from '../../core/model/paxos/change.ts'
 import type { RegisterResult } from '../../core/registers/register-write.ts'
 import { slotKey } from '../../core/model/records/journal-key.ts'
 import { TRANSACTION_KEYS_MAX } from '../../core/protocol/submit-message.ts'
@@ -58,6 +58,7 @@ import {
 } from './register.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
 import { TransactionCoding, Unchanged, unchanged, type TransactionChange } from '../values/transaction-values.ts'
+import { leavesAbsent, REMOVE } from '../values/remove.ts'
 import { decodeValue, encodeResult, encodeValue } from '../values/value-codec.ts'
 import { newOperation, pagesOf, whenOpen, type KeyspaceConfig } from './keyspace-calls.ts'
 import {
@@ -125,12 +126,18 @@ export class CpKeyspace<V = unknown> {
     return called('get', this, key, () => this.#read(key, options))
   }
 
+  /** @internal Whether the key exists. */
+  async has(key: string, options: LookOptions = NOTHING): Promise<boolean> {
+    return (await checked(() => this.#read(key, options, new ReadFinisher<V>(undefined, 'keys')))).found
+  }
+
   #read(key: string, given: LookOptions, tag = new ReadFinisher<V>()): Promise<Register<V>> {
     checkKey(key, this.#config.limits)
     const options = readOptions(given)
     const { level = 'linearizable', maxStaleMs } = options
+    const omitsValues = tag.isForPresence && maxStaleMs === undefined
     return whenOpen(this.#config, options, (keyspace, timeoutMs) => {
-      const call = new RegisterGet(tag, { timeoutMs, keyspace, key, stale: level === 'stale', maxStaleMs })
+      const call = new RegisterGet(tag, { timeoutMs, keyspace, key, stale: level === 'stale', maxStaleMs, omitsValues })
       return start(this.#config.gate, call, options.signal)
     })
   }
@@ -161,35 +168,55 @@ export class CpKeyspace<V = unknown> {
     change: (value: V | undefined) => V | Promise<V>,
     given: UpdateOptions = NOTHING,
   ): Promise<Updated<V>> {
-    return called('update', this, key, () => {
-      const options = checked(() => {
-        checkChange(change)
-        const taken = optionsOf(given, CHANGE_FIELDS.slice(1), 'an update')
-        this.#planOf(key, taken)
-        return taken
-      })
-      const allowance = new Allowance(options, this.#config)
-      const updated = this.#compute({
-        key,
-        coding: this.#single,
-        change: ownFunction(change),
-        isAsync: isAsync(change),
-        options,
-        allowance,
-      })
-      return this.asAttempt(key, options, updated as Promise<Updated<V>>)
+    return called(
+      'update',
+      this,
+      key,
+      () => this.#update(key, { coding: this.#single, own: change }, given) as Promise<Updated<V>>,
+    )
+  }
+
+  /** @internal The update of a map, whose function can also delete the key, or leave it absent. */
+  edit(key: string, change: (value: V | undefined) => unknown, given: UpdateOptions = NOTHING): Promise<V | undefined> {
+    const { decode, encode } = this.#single
+    const coding: Coding<unknown> = { decode, encode: (made) => (made === REMOVE ? REMOVED : encode(made as V)) }
+    const updated = this.#update(
+      key,
+      { coding, own: change as (value: unknown) => unknown, around: stoppingIfAbsent },
+      given,
+    )
+    return updated.then(({ value }) => (value === REMOVE ? undefined : (value as V)), unlessAbsent)
+  }
+
+  /** @internal Writes the value again, with the expiry of the options. Resolves to whether there was one. */
+  renew(key: string, options: UpdateOptions): Promise<boolean> {
+    const updated = this.#update(key, { coding: AS_STORED, own: (value) => value, around: stoppingIfAbsent }, options)
+    return updated.then(
+      () => true,
+      (error: unknown) => unlessAbsent(error) ?? false,
+    )
+  }
+
+  #update<T>(key: string, { coding, own, around }: UpdateFunction<T>, given: UpdateOptions): Promise<Updated<T>> {
+    const options = checked(() => {
+      checkChange(own)
+      const taken = optionsOf(given, CHANGE_FIELDS.slice(1), 'an update')
+      this.#planOf(key, taken)
+      return taken
     })
+    const allowance = new Allowance(options, this.#config)
+    const change = around?.(ownFunction(own)) ?? ownFunction(own)
+    return this.asAttempt(
+      key,
+      options,
+      this.#compute({ key, coding, change, isAsync: isAsync(own), options, allowance }),
+    )
   }
 
   /** @internal Deletes a key, and resolves to the value that it had. On a busy key it takes its turn as an update does. */
   async take(key: string, options: UpdateOptions): Promise<V | undefined> {
     const change = { kind: 'update', change: presentValue, deletes: true } as const
-    try {
-      return (await this.#change({ key, coding: this.#single }, change, options)).value
-    } catch (error) {
-      if (error instanceof NoValue) return undefined
-      throw error
-    }
+    return this.#change({ key, coding: this.#single }, change, options).then(({ value }) => value, unlessAbsent)
   }
 
   /**
@@ -256,7 +283,7 @@ export class CpKeyspace<V = unknown> {
   get #single(): Coding<V | undefined> {
     const { valueBytesMax } = this.#config.limits
     return {
-      decode: (value) => (value === null ? undefined : (decodeValue(value) as V)),
+      decode: (value) => (value === null || value.length === 0 ? undefined : (decodeValue(value) as V)),
       encode: (value) => encodeResult(value, valueBytesMax),
     }
   }
@@ -561,11 +588,17 @@ export class CpKeyspace<V = unknown> {
     const bytes = checked(() => coding.encode(value))
     // The next update has to know the expiry time. That of a retry counts from its first attempt, which the core knows.
     const namesExpiry = revision > 0 && others === undefined && (typeof ttlMs !== 'number' || operation === undefined)
-    const expires = namesExpiry ? expiryAfter(given, ttlMs, gate.now.wallMs) : undefined
+    const expires = namesExpiry && bytes !== REMOVED ? expiryAfter(given, ttlMs, gate.now.wallMs) : undefined
     // A leader cancels an operation whose condition fails. That must not happen to one that the next attempt uses again.
     // It is needed only for revision 0 of one key, which can come back. Other attempts get a turn at the leader instead.
     const isUpdate = operation !== undefined || revision > 0 || others !== undefined
-    const set = { kind: 'set', value: bytes, ifRevision: revision, isUpdate, expires } as const
+    const set = {
+      kind: 'set',
+      value: bytes === REMOVED ? null : bytes,
+      ifRevision: revision,
+      isUpdate,
+      expires,
+    } as const
     const write: Link<Updated<T>>['write'] = async ({ isPredicted }) => {
       const change = isPredicted ? { ...set, ifContent: { value: given.value, expires: given.expires } } : set
       try {
@@ -595,8 +628,35 @@ function hasAsyncFunction(call: object): boolean {
   return call instanceof ChainedUpdate && call.isAsync
 }
 
-/** Ends a `take` without a change. */
+/** Ends a call that finds no value without a change. */
 class NoValue extends Error {}
+
+function unlessAbsent(error: unknown): undefined {
+  if (error instanceof NoValue) return undefined
+  throw error
+}
+
+function stoppingIfAbsent<T>(change: Update<T>['change']): Update<T>['change'] {
+  return (given) => {
+    const passed = (made: T): T => {
+      if (leavesAbsent(given, made)) throw new NoValue()
+      return made
+    }
+    const made = change(given)
+    return isThenable(made) ? Promise.resolve(made).then(passed) : passed(made)
+  }
+}
+
+const AS_STORED: Coding<Uint8Array | undefined> = {
+  decode: (value) => (value === null || value.length === 0 ? undefined : value),
+  encode: (value) => value as Uint8Array,
+}
+
+interface UpdateFunction<T> {
+  readonly coding: Coding<T>
+  readonly own: Update<T>['change']
+  readonly around?: (change: Update<T>['change']) => Update<T>['change']
+}
 
 function presentValue({ value }: Visible): Uint8Array {
   if (value === null) throw new NoValue()

@@ -1,6 +1,7 @@
 /** Calls that AP and CP keyspaces share. */
 import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
+import { orderOf } from '../../core/base/key-order.ts'
 import type { ResolvedCore } from '../../core/model/options/options.ts'
 import type { ScanCall } from '../../core/requests/coordinator-calls.ts'
 import type { Keyspace } from '../../core/requests/keyspace.ts'
@@ -17,6 +18,7 @@ import {
   type CallOptions,
   type DefaultTimeouts,
   type GetOptions,
+  type ScannedRange,
   type ScanOptions,
 } from '../calls/call-options.ts'
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
@@ -99,7 +101,7 @@ export async function newOperation(config: KeyspaceConfig, key: string): Promise
 
 /** Only a scan for live keys repairs, and needs `limits`. */
 type Scanning = Pick<KeyspaceConfig, 'gate' | 'name' | 'session'> & Partial<Pick<KeyspaceConfig, 'limits'>>
-type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'limit' | 'isLive' | 'omitsValues' | 'skipsWithinMs'>
+type Scanned = Pick<ScanCall, 'prefix' | 'after' | 'isReverse' | 'limit' | 'isLive' | 'omitsValues' | 'skipsWithinMs'>
 
 /** @internal */
 export function pageOf(config: Openable & Scanning, where: Scanned, options: ScanOptions): Promise<ScanResult> {
@@ -115,6 +117,7 @@ export function pageOf(config: Openable & Scanning, where: Scanned, options: Sca
       return withRepairs(found, {
         gate,
         get,
+        order: orderOf(where),
         inFlightMax: limits?.inFlightMax ?? 1,
         omitsValues: where.omitsValues === true,
       })
@@ -142,20 +145,22 @@ function doubling({ limit, isLive, omitsValues }: Scanned): Paging {
 /** @internal The records of a scan, page by page. */
 export async function* pagesOf(
   config: Openable & Scanning & Pick<KeyspaceConfig, 'finder'>,
-  range: Scanned,
+  range: Scanned & ScannedRange,
   options: ScanOptions,
   paging: Paging = doubling(range),
 ): AsyncGenerator<ScanResult['entries']> {
+  const { prefix, until, isReverse } = range
+  const isInRange = (key: string): boolean => until === undefined || key === '' || orderOf(range)(key, until) < 0
   let after: string | undefined = range.after
   const earlier = config.gate.endOfWrites(config.name)
   if (earlier !== undefined) await behindWrites(earlier, options)
   const absence = absenceOf(config, options)
   if (absence !== undefined && (await absence) !== undefined) return
-  while (after !== undefined && range.limit > 0) {
+  while (after !== undefined && isInRange(after) && range.limit > 0) {
     const beganAtMs = performance.now()
-    const page = await pageOf(config, { prefix: range.prefix, after, ...paging.next }, options)
+    const page = await pageOf(config, { prefix, after, isReverse, ...paging.next }, options)
     paging.took(page, { after, ms: performance.now() - beganAtMs })
-    yield page.entries
+    yield until === undefined ? page.entries : page.entries.filter(({ key }) => isInRange(key))
     after = page.next
   }
 }

@@ -2,7 +2,7 @@
 import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
 import { QuorateError, restated } from '../../core/base/errors.ts'
-import { compareKeys } from '../../core/base/key-order.ts'
+import type { KeyOrder } from '../../core/base/key-order.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
 import { sizeOf } from '../../core/model/records/record-size.ts'
 
@@ -19,6 +19,7 @@ const repairing = new WeakMap<object, number>()
 
 export interface PageReads {
   readonly keys: readonly string[]
+  readonly order: KeyOrder
   /** How many reads begin together next. */
   readonly atOnce: () => number
   /** Gets the page's record of the key. Resolves to `undefined` if that record will do. */
@@ -26,7 +27,10 @@ export interface PageReads {
 }
 
 /** The page with the results of the reads. It can be longer than was asked for, and can have deleted keys. */
-export async function withReads({ entries, next }: ScanResult, { keys, atOnce, read }: PageReads): Promise<ScanResult> {
+export async function withReads(
+  { entries, next }: ScanResult,
+  { keys, order, atOnce, read }: PageReads,
+): Promise<ScanResult> {
   const records = new Map(entries.map(({ key, record }) => [key, record]))
   const renew = async (key: string): Promise<void> => {
     const later = await read(key, records.get(key))
@@ -34,12 +38,13 @@ export async function withReads({ entries, next }: ScanResult, { keys, atOnce, r
     else if (later !== undefined) records.delete(key)
   }
   for (let at = 0; at < keys.length;) await Promise.all(keys.slice(at, (at += atOnce())).map(renew))
-  const sorted = [...records].toSorted(([one], [other]) => compareKeys(one, other))
+  const sorted = [...records].toSorted(([one], [other]) => order(one, other))
   return { kind: 'scan', entries: sorted.map(([key, record]) => ({ key, record })), next }
 }
 
 export interface PageRepairs {
   readonly gate: object
+  readonly order: KeyOrder
   readonly inFlightMax: number
   readonly omitsValues: boolean
   readonly get: (key: string) => Promise<GetResult>
@@ -48,7 +53,7 @@ export interface PageRepairs {
 /** The page after a `get` of each key whose copies differ, which repairs them. */
 export async function withRepairs(
   page: ScanResult,
-  { gate, inFlightMax, omitsValues, get }: PageRepairs,
+  { gate, order, inFlightMax, omitsValues, get }: PageRepairs,
 ): Promise<ScanResult> {
   const pages = (): number => repairing.get(gate) ?? 0
   let largest = 0
@@ -63,7 +68,7 @@ export async function withRepairs(
   }
   repairing.set(gate, pages() + 1)
   try {
-    return await withReads(page, { keys: page.unsettled ?? [], atOnce, read })
+    return await withReads(page, { keys: page.unsettled ?? [], order, atOnce, read })
   } catch (error) {
     const isUnavailable = error instanceof QuorateError && error.code === 'QUORATE_UNAVAILABLE'
     throw isUnavailable ? restated(error, { message: error.message + REMEDY }) : error

@@ -28,7 +28,7 @@ export class RegisterPaging implements Paging {
   }
 
   get next(): Paging['next'] {
-    const skipsWithinMs = this.#isSkipping ? PATIENCE * Math.max(1, this.#spentMs) : undefined
+    const skipsWithinMs = this.#isSkipping ? patienceAfter(this.#spentMs) : undefined
     return { limit: this.#limit, omitsValues: true, skipsWithinMs }
   }
 
@@ -40,9 +40,17 @@ export class RegisterPaging implements Paging {
       return
     }
     this.#limit = Math.min(GROWTH * this.#limit, SCAN_PAGE_MAX)
-    const deleted = entries.filter(({ record }) => diesAt(record) === -Infinity)
-    if (2 * deleted.length <= entries.length) return
+    if (!isMostlyDeleted({ entries })) return
     this.#spentMs += ms
     this.#isSkipping = this.#spentMs >= this.#retriesAtMs
   }
+}
+
+export function isMostlyDeleted({ entries }: Pick<ScanResult, 'entries'>): boolean {
+  return 2 * entries.filter(({ record }) => diesAt(record) === -Infinity).length > entries.length
+}
+
+/** The time for a skipping page, after deleted keys have taken this long. */
+export function patienceAfter(spentMs: number): number {
+  return PATIENCE * Math.max(1, spentMs)
 }

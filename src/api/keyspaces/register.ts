@@ -94,10 +94,11 @@ export class RegisterGet<V> implements RegisterReadCall {
   readonly key: string
   readonly stale: boolean
   readonly maxStaleMs: number | undefined
+  readonly omitsValues: boolean | undefined
 
   constructor(
     tag: Finisher<Register<V>>,
-    { timeoutMs, keyspace, key, stale, maxStaleMs }: Omit<RegisterReadCall, 'kind' | 'tag'>,
+    { timeoutMs, keyspace, key, stale, maxStaleMs, omitsValues }: Omit<RegisterReadCall, 'kind' | 'tag'>,
   ) {
     this.tag = tag
     this.timeoutMs = timeoutMs
@@ -105,6 +106,7 @@ export class RegisterGet<V> implements RegisterReadCall {
     this.key = key
     this.stale = stale
     this.maxStaleMs = maxStaleMs
+    this.omitsValues = omitsValues
   }
 }
 
@@ -124,6 +126,11 @@ export class ReadFinisher<V> extends Finisher<Register<V>> {
     super()
     this.#sizes = sizes
     this.#listing = listing
+  }
+
+  /** Whether it needs no value. The reads of a scan fetch theirs all the same, since only those travel in batches. */
+  get isForPresence(): boolean {
+    return this.#listing === 'keys' && this.#sizes === undefined
   }
 
   override finish({ value, revision, expires, receipt }: RegisterResult): Register<V> {

@@ -4,7 +4,7 @@
  */
 import type { GetResult } from '../../core/ap/get-plan.ts'
 import type { ScanResult } from '../../core/ap/scan.ts'
-import { compareKeys } from '../../core/base/key-order.ts'
+import { isAhead, isReached, orderOf, type ScanStart } from '../../core/base/key-order.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
 import { covers } from '../../core/model/records/causal-context.ts'
 import { contextOf } from '../../core/model/records/merge.ts'
@@ -49,13 +49,11 @@ export class SessionReads {
   }
 
   /** The page with the session's own writes. */
-  complete(page: ScanResult, range: { readonly prefix: string; readonly after: string }): Promise<ScanResult> {
+  complete(page: ScanResult, start: ScanStart): Promise<ScanResult> {
     const { session, keyspace } = this.#config
-    const isInPage = (key: string): boolean =>
-      key.startsWith(range.prefix) &&
-      compareKeys(key, range.after) > 0 &&
-      (page.next === undefined || compareKeys(key, page.next) <= 0)
+    const order = orderOf(start)
+    const isInPage = (key: string): boolean => isAhead(key, start) && isReached(key, page.next, order)
     const keys = [...session.keysIn(keyspace.name)].filter(isInPage)
-    return withReads(page, { keys, atOnce: () => READS_MAX, read: (key, record) => this.renew(key, record) })
+    return withReads(page, { keys, order, atOnce: () => READS_MAX, read: (key, record) => this.renew(key, record) })
   }
 }

@@ -13,6 +13,7 @@ import {
   type PutOptions,
   type ReadStepOptions,
 } from '../calls/call-options.ts'
+import { performance } from '../../runtime/system/timers.ts'
 import { repeatable } from '../calls/call-errors.ts'
 
 /**
@@ -40,7 +41,9 @@ const FIELDS: readonly string[] = [
   'w',
   'write',
 ]
-const AT_ONCE = 128
+/** Deletes that begin together share their messages. Their number grows while they end soon, as they do with small values. */
+const AT_ONCE = { min: 128, first: 256, max: 1_024 } as const
+const BATCH_MS = 500
 const PROGRESS_KEYS = 1_000
 
 /** The checked options of a clear. */
@@ -88,18 +91,38 @@ export async function clearKeys(
 ): Promise<number> {
   let [deleted, hidden] = [0, 0]
   const errors: unknown[] = []
-  const work = async (): Promise<void> => {
+  const removeListed = async ({ key, isHidden }: ListedKey): Promise<void> => {
     try {
-      for (let next = await keys.next(); next.done !== true && errors.length === 0; next = await keys.next()) {
-        await remove(next.value.key)
-        if (next.value.isHidden === true) hidden++
-        else if (++deleted % PROGRESS_KEYS === 0) onProgress(deleted)
+      await remove(key)
+      if (isHidden === true) hidden++
+      else if (++deleted % PROGRESS_KEYS === 0) onProgress(deleted)
+    } catch (error) {
+      errors.push(error)
+    }
+  }
+  let listed: ListedKey[] = []
+  const list = async (count: number): Promise<void> => {
+    try {
+      while (listed.length < Math.min(count, Math.ceil(inFlightMax / 2))) {
+        const next = await keys.next()
+        if (next.done === true) return
+        listed.push(next.value)
       }
     } catch (error) {
       errors.push(error)
     }
   }
-  await Promise.all(Array.from({ length: Math.min(AT_ONCE, Math.ceil(inFlightMax / 2)) }, work))
+  let atOnce: number = AT_ONCE.first
+  await list(atOnce)
+  while (listed.length > 0 && errors.length === 0) {
+    const [removing, beganAtMs] = [listed, performance.now()]
+    listed = []
+    const removed = Promise.all(removing.map(removeListed)).then(() => performance.now() - beganAtMs)
+    await list(atOnce)
+    const isSoon = (await removed) < BATCH_MS
+    atOnce = isSoon ? Math.min(4 * atOnce, AT_ONCE.max) : Math.max(atOnce / 2, AT_ONCE.min)
+    if (errors.length === 0) await list(atOnce)
+  }
   await keys.return?.()
   if (errors.length === 0) return deleted
   const isUntouched =

@@ -1,7 +1,7 @@
 /** A map over a CP keyspace. Register writes already replace the value, so this only unwraps the results. */
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import { errorOfKey, failedAsOne, unrepeatable } from '../calls/call-errors.ts'
+import { errorOfKey, failedAsOne, throwRepeatable, unrepeatable } from '../calls/call-errors.ts'
 import {
   Allowance,
   CHANGE_FIELDS,
@@ -16,7 +16,7 @@ import {
 } from '../calls/call-options.ts'
 import type { CpKeyspace } from '../keyspaces/cp-keyspace.ts'
 import { asCpRead, asCpWrite, checkMajority } from '../calls/cp-levels.ts'
-import type { MapBackend, MapChange, MapDetails, MapEntry, MapSetOptions, Wanted } from './map.ts'
+import type { MapBackend, MapDetails, MapEdit, MapEntry, MapSetOptions, Wanted } from './map.ts'
 import type { TransactionChange } from '../values/transaction-values.ts'
 import type { MapFound } from './watch-values.ts'
 import { allOf, guarded, MapValues, type Many } from '../calls/many.ts'
@@ -62,6 +62,10 @@ export class CpMap<V> implements MapBackend<V> {
     return (await this.#keyspace.get(key, this.#reading(options))).value
   }
 
+  async has(key: string, options: LookOptions | undefined): Promise<boolean> {
+    return this.#keyspace.has(key, this.#reading(options))
+  }
+
   async details(key: string, options: LookOptions | undefined): Promise<MapDetails<V>> {
     const { found, value, revision, expiresAt, receipt } = await this.#keyspace.get(key, this.#reading(options))
     return { found, value, siblings: found ? [value as V] : [], versions: [], revision, expiresAt, receipt }
@@ -73,9 +77,19 @@ export class CpMap<V> implements MapBackend<V> {
     return (await made).receipt
   }
 
-  async update(key: string, change: MapChange<V>, options: MapSetOptions | undefined): Promise<V> {
+  async update(key: string, change: MapEdit<V>, options: MapSetOptions | undefined): Promise<V | undefined> {
     const [keyspace, how] = this.#writing(options)
-    return (await keyspace.update(key, change, how)).value as V
+    return keyspace.edit(key, change, how)
+  }
+
+  async expire(key: string, options: MapSetOptions): Promise<boolean> {
+    const [keyspace, how] = this.#writing(options)
+    return keyspace
+      .renew(
+        key,
+        checked(() => optionsOf(how, ['ttlMs', ...DELETE_FIELDS], 'a write')),
+      )
+      .catch(throwRepeatable)
   }
 
   /** @internal */

@@ -55,6 +55,7 @@ import { copyOfValue } from '../values/value-codec.ts'
 import { ApMap } from './ap-map.ts'
 import type { ApMapConfig } from './map-write.ts'
 import { CpMap } from './cp-map.ts'
+import { GatheredChanges } from './gathered-changes.ts'
 import { FoldedChanges } from './folded-changes.ts'
 import { HandleCache, type Prepared } from './handle-cache.ts'
 import { HeldHandles } from './held-handles.ts'
@@ -147,6 +148,7 @@ export class KeyspaceHandles {
   readonly #usages = new RecentMap<string, Usage>(USAGES_MAX)
   readonly #orders = new Map<string, WriteOrder>()
   readonly #folds = new Map<string, FoldedChanges>()
+  readonly #gathered = new Map<string, GatheredChanges>()
   readonly #turns: OpeningOrder
   readonly #feeds: Feeds
   readonly held: HeldHandles<Request>
@@ -279,8 +281,10 @@ export class KeyspaceHandles {
     const { coordinator, gate, limits } = this.#parts
     const { name, named } = request
     const folds = this.#folds.get(name) ?? new FoldedChanges({ gate, order: this.#orderOf(name), ...limits })
+    const gathered = this.#gathered.get(name) ?? new GatheredChanges(gate)
     this.#folds.set(name, folds)
-    const own = { type: named.type as Datatype, coordinator, turns: this.#turns, folds, session: undefined }
+    this.#gathered.set(name, gathered)
+    const own = { type: named.type as Datatype, coordinator, turns: this.#turns, folds, gathered, session: undefined }
     const config = { ...this.#config(request), ...own, ...defaults }
     return { isCurrent: () => this.#isCurrent(config), make: () => typedKeyspace(config), unheld: request }
   }

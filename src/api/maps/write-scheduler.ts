@@ -25,10 +25,9 @@ import { within } from '../calls/call-options.ts'
 import { QueuedCall, type CallQueue } from '../calls/call-queues.ts'
 import { isObserved } from '../calls/tickets.ts'
 import { QUEUED, WriteOrder, type WriteKind } from '../calls/write-order.ts'
-import { Edit, FoldedUpdate, type Updated } from './folded-update.ts'
+import { Edit, FoldedUpdate, type Change, type Updated } from './folded-update.ts'
 import { FoldedWrites } from './folded-writes.ts'
 import { TWINS, type ApMapConfig, type MapWrite, type PutValue } from './map-write.ts'
-import type { MapChange } from './map.ts'
 import { FirstPut, isSetStep, SetSteps, type SetOrder } from './set-steps.ts'
 import { ApUpdateSteps, isUpdatePut } from './update-steps.ts'
 
@@ -74,7 +73,7 @@ export class WriteScheduler<V> implements SetOrder {
     return admission === 'deferred' ? this.#defer(write, value) : this.#run(write, value)
   }
 
-  update(write: MapWrite, change: MapChange<V> | Edit): Promise<Updated<V>> {
+  update(write: MapWrite, change: Change<V>): Promise<Updated<V>> {
     const { key } = write
     this.#config.gate.hastenWrites(this.#config.name, key)
     this.#sets.startAheadIn(this.#order, key)
@@ -107,7 +106,7 @@ export class WriteScheduler<V> implements SetOrder {
     return this.#order.wait(write.key, kind, write.allowance, () => this.#setInSteps(write, value))
   }
 
-  #updateAfterOthers(write: MapWrite, change: MapChange<V> | Edit): Promise<Updated<V>> {
+  #updateAfterOthers(write: MapWrite, change: Change<V>): Promise<Updated<V>> {
     return this.#order.wait(write.key, QUEUED, write.allowance, () => this.#enqueue(write, change))
   }
 
@@ -129,7 +128,7 @@ export class WriteScheduler<V> implements SetOrder {
     return receipt.after({ ms: write.elapsedMs, read })
   }
 
-  #enqueue(write: MapWrite, change: MapChange<V> | Edit): Promise<Updated<V>> {
+  #enqueue(write: MapWrite, change: Change<V>): Promise<Updated<V>> {
     const update = new FoldedUpdate(write, change, this.#updateSteps)
     return this.#order.queues.add(write.key, update, this.#config.limits)
   }

@@ -57,7 +57,7 @@ export function encodeResult(value: unknown, sizeBytesMax: number): Uint8Array {
   if (value !== undefined) return encodeValue(value, sizeBytesMax)
   throw invalid(
     'a value is undefined, since the function of the update returned nothing: return the new value, also if the function has ' +
-      'changed its argument. To remove the key, call delete',
+      'changed its argument. To remove the key of a map, return REMOVE',
   )
 }
 

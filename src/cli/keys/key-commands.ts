@@ -198,12 +198,18 @@ export const scanCommand: Command = {
   options: {
     prefix: { value: 'TEXT', help: 'only keys with this prefix' },
     after: { value: 'KEY', help: 'only keys after this one' },
+    before: { value: 'KEY', help: 'only keys before this one' },
+    reverse: { help: 'list the highest key first' },
     limit: { value: 'N', help: 'maximum number of keys; all by default' },
     level: LEVEL_OPTION,
     ...CLIENT_OPTIONS,
   },
   notes: CLIENT_NOTES,
-  examples: ['quorate scan carts --prefix a --limit 10', 'quorate scan carts --json > carts.jsonl'],
+  examples: [
+    'quorate scan carts --prefix a --limit 10',
+    'quorate scan inbox --reverse --limit 20',
+    'quorate scan carts --json > carts.jsonl',
+  ],
   run: (input, output) =>
     withClient(input, async (client) => {
       const typed = await typedIn(client, input.positional(0))

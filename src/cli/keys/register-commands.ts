@@ -1,4 +1,5 @@
 /** `quorate get`, `put`, `delete` and `scan` for a keyspace of registers. */
+import type { RangeOptions } from '../../api/calls/call-options.ts'
 import { asCpRead, asCpWrite, checkMajority } from '../../api/calls/cp-levels.ts'
 import type { ChangeOptions } from '../../api/calls/call-options.ts'
 import type { CpKeyspace } from '../../api/keyspaces/cp-keyspace.ts'
@@ -50,12 +51,14 @@ export async function scanRegisters(keyspace: CpKeyspace, input: Input, output: 
 }
 
 /** The key range of a scan. */
-export function rangeOf(input: Input): { readonly prefix: string; readonly after: string; readonly limit?: number } {
+export function rangeOf(input: Input): RangeOptions {
   const limit = input.number('limit', { min: 1, max: Number.MAX_SAFE_INTEGER })
   return {
     prefix: input.text('prefix') ?? '',
     after: input.text('after') ?? '',
-    ...(limit !== undefined && { limit }),
+    before: input.text('before'),
+    reverse: input.flag('reverse'),
+    limit,
   }
 }
 

@@ -1,5 +1,7 @@
 /** The base of all kinds of scan: it asks members until a read quorum of every key's replicas has answered. */
 import type { Outcome } from '../base/errors.ts'
+import type { ScanStart } from '../base/key-order.ts'
+import type { View } from '../peers/peers.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { isIn, NO_MEMBERS, only, setOf, type MemberQuorum, type MemberSet } from '../model/membership/member-set.ts'
 import type { Level } from '../model/quorum/level.ts'
@@ -11,15 +13,15 @@ import type { Turn } from '../requests/turn.ts'
 import { WideOperation } from '../requests/wide-operation.ts'
 import { whyUnreadable } from '../model/membership/owed-writes.ts'
 
-export interface ScanPlan {
+export interface ScanPlan extends ScanStart {
   readonly keyspace: Keyspace
   /** All members with keys, as if they were one preference list. */
   readonly list: PreferenceList
   readonly level: Level | undefined
-  readonly prefix: string
-  readonly after: string
   readonly limit: number
   readonly omitsValues?: boolean | undefined
+  /** Whether a member understands this scan. One of the previous release cannot go in reverse. */
+  readonly isUnderstoodBy: (member: number) => boolean
   readonly times: { readonly nowMs: number; readonly timeoutMs: number }
 }
 
@@ -28,6 +30,7 @@ const SHORT_PAGE = 128
 /** The time that a busy replica may take for each further key, and the most of the timeout to wait for it. */
 const PAGE_MS_PER_KEY = 0.5
 const PAGE_TIMEOUTS = 0.25
+const TOO_OLD = 'replicas of 0.8.0 cannot scan in reverse, so upgrade them'
 
 export abstract class CoveringScan extends WideOperation {
   readonly kind = 'scan'
@@ -46,10 +49,15 @@ export abstract class CoveringScan extends WideOperation {
   protected divide(_members: MemberSet): void {}
 
   protected requestPage(position: number, request: Scan | ScanLive, turn: Turn): void {
-    const omitsValues = this.plan.omitsValues === true
+    const { omitsValues, isReverse, isUnderstoodBy } = this.plan
     this.members.asked |= this.at(position)
-    turn.sendTo(position, omitsValues ? { ...request, omitsValues } : request)
     turn.restartHedgeTimer()
+    if (!isUnderstoodBy(this.memberAt(position))) return
+    turn.sendTo(position, { ...request, ...(omitsValues && { omitsValues }), ...(isReverse && { isReverse }) })
+  }
+
+  protected override usableIn({ order }: View): MemberSet {
+    return setOf(order.map((position) => this.memberAt(position)).filter(this.plan.isUnderstoodBy))
   }
 
   /** A long page takes longer than the reads that measure round trips, and a repeated request reads it again. */
@@ -74,7 +82,8 @@ export abstract class CoveringScan extends WideOperation {
     const { keyspace, level } = this.plan
     const owed = this.#owed
     if (owed !== undefined) return this.fail(owed, turn)
-    if (!this.couldBegin(turn.view)) return this.unavailable(turn)
+    if (!this.couldBegin(turn.view))
+      return this.needs.met(super.usableIn(turn.view)) ? this.outOfReach(TOO_OLD, turn) : this.unavailable(turn)
     const isAp = keyspace.definition.mode === 'ap'
     if (isAp && !turn.knowsLayout && keyspace.coveringLists().some((list) => keyspace.needsLayout(list, level)))
       this.awaitLayout(turn)
@@ -133,7 +142,7 @@ export abstract class CoveringScan extends WideOperation {
   #askFurther(turn: Turn): void {
     const { asked, answered, failed } = this.members
     const sure = answered | (asked & ~failed)
-    const usable = turn.view.order.map((position) => this.memberAt(position))
+    const usable = turn.view.order.map((position) => this.memberAt(position)).filter(this.plan.isUnderstoodBy)
     const more = chooseMembers(
       this.needs,
       usable.filter((member) => !isIn(sure | failed, member)),

@@ -18,7 +18,7 @@
  * This scan is a shortcut. If a replica is missing or late, the page ends where it began, and the caller takes one of
  * scan.ts.
  */
-import { compareKeys } from '../base/key-order.ts'
+import { isAhead, orderOf } from '../base/key-order.ts'
 import { isIn, NO_MEMBERS, setOf } from '../model/membership/member-set.ts'
 import { EMPTY_REGISTER } from '../model/paxos/acceptor.ts'
 import type { Watched } from '../protocol/message.ts'
@@ -95,9 +95,9 @@ export class RegisterScan extends CoveringScan {
   }
 
   #entriesOf({ changes }: Watched): Page['entries'] {
-    const keys = changes.map(({ key }) => key).filter((key) => compareKeys(key, this.plan.after) > 0)
+    const keys = changes.map(({ key }) => key).filter((key) => isAhead(key, this.plan))
     return keys
-      .toSorted(compareKeys)
+      .toSorted(orderOf(this.plan))
       .map((key) => ({ keyspace: this.keyspaceFingerprint, key, record: EMPTY_REGISTER }))
   }
 

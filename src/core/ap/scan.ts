@@ -4,7 +4,7 @@
  * Every key of the page is covered by a read quorum of its replicas, so a scan at a strict level shows every write that
  * was acknowledged before it began. It does not repair, and two scans are not monotonic.
  */
-import { compareKeys } from '../base/key-order.ts'
+import { firstEnd, isReached, orderOf } from '../base/key-order.ts'
 import { mergeRecords } from '../model/records/merge.ts'
 import { isJournalKey } from '../model/records/journal-key.ts'
 import type { RecordWrite, StoredRecord } from '../model/records/record.ts'
@@ -14,7 +14,7 @@ import { CoveringScan, type ScanPlan } from './covering-scan.ts'
 
 export interface ScanResult {
   readonly kind: 'scan'
-  /** In key order, tombstones included. */
+  /** In the order of the scan, tombstones included. */
   readonly entries: readonly { readonly key: string; readonly record: StoredRecord }[]
   /** The next page begins after this key; `undefined` at the end. */
   readonly next: string | undefined
@@ -54,19 +54,22 @@ export class ScanOperation extends CoveringScan {
  * @internal Merges the pages of members up to the end of the shortest one, which all cover. The next call returns the
  * rest.
  */
-export function mergePages(pages: readonly Page[], { keyspace, limit }: ScanPlan): ScanResult {
-  let bound: string | undefined
-  for (const { through } of pages)
-    if (through !== undefined && (bound === undefined || compareKeys(through, bound) < 0)) bound = through
+export function mergePages(pages: readonly Page[], plan: ScanPlan): ScanResult {
+  const { keyspace, limit } = plan
+  const order = orderOf(plan)
+  const bound = firstEnd(
+    pages.map(({ through }) => through),
+    order,
+  )
   const merged = new Map<string, StoredRecord>()
   for (const { member, entries } of pages) {
     for (const { key, record } of entries) {
-      if (bound !== undefined && compareKeys(key, bound) > 0) break
+      if (!isReached(key, bound, order)) break
       if (!keyspace.listOf(key).replicas.includes(member) || (keyspace.isLed && isJournalKey(key))) continue
       merged.set(key, mergeRecords(merged.get(key), record) as StoredRecord)
     }
   }
-  const sorted = [...merged].toSorted((a, b) => compareKeys(a[0], b[0])).map(([key, record]) => ({ key, record }))
+  const sorted = [...merged].toSorted((a, b) => order(a[0], b[0])).map(([key, record]) => ({ key, record }))
   const entries = sorted.slice(0, limit)
   const next = entries.length < sorted.length ? entries.at(-1)?.key : bound
   return { kind: 'scan', entries, next }

@@ -4,6 +4,7 @@
  * The rules are in `paxos/acceptor.ts`. This file reads and stores the records, and answers. A step writes each record
  * before the answer that depends on it, so an acceptor never reports a promise that a restart could lose.
  */
+import { emptied } from '../model/records/empty-values.ts'
 import { compareBallots, higherBallot, isSameBallot, NO_BALLOT, type Ballot } from '../base/ballot.ts'
 import {
   accept,
@@ -99,7 +100,7 @@ export class ReplicaRegisters {
     const { id, round, keyspace, key, digest, held } = request
     // A garbage-collected register had no round under way, so nothing was promised for it.
     const record = this.#read(keyspace, key) ?? EMPTY_REGISTER
-    const { accepted, state } = record
+    const { accepted, state } = request.omitsValues === true ? (emptied(record) as typeof record) : record
     const promised = isLed ? record.promised : this.#config.acceptorRecovery.promisedOf(key, record)
     const isNews = held !== undefined && held !== digestRegister(record) && !isSameBallot(accepted, NO_BALLOT)
     const isWanted = !digest || (isNews && (state.value?.length ?? 0) < SMALL_VALUE_BYTES)

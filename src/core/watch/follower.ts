@@ -71,7 +71,7 @@ interface MissedRevision {
 const REREAD_MS = 25
 const REREAD_MS_MAX = 6_400
 /** Keys that are read together. */
-const READ_KEYS = 64
+const READ_KEYS = 1_024
 /** Keys that have changed and were not read yet. With more, everything is read again. */
 const CHANGED_MAX = 100_000
 /** Without `remembers`: the number of keys whose last version is kept, to suppress repeats. */

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import type { Level } from '../../core/model/quorum/level.ts'
-import type { CallOptions } from '../../api/calls/call-options.ts'
+import type { CallOptions, RangeOptions } from '../../api/calls/call-options.ts'
 import { checkQuery, numberIn } from './address.ts'
 import type { HttpLimits } from './http-limits.ts'
 
@@ -28,7 +28,7 @@ export interface KeyRequest extends KvRequest {
 export const KEY_QUERY: readonly string[] = ['level', 'timeoutMs']
 export const GET_QUERY: readonly string[] = [...KEY_QUERY, 'maxStaleMs']
 /** The query parameters of a scan. */
-export const SCAN_QUERY: readonly string[] = ['prefix', 'after', 'limit', ...KEY_QUERY]
+export const SCAN_QUERY: readonly string[] = ['prefix', 'after', 'before', 'reverse', 'limit', ...KEY_QUERY]
 const ENTRIES = 100
 const ENTRIES_MAX = 1_000
 
@@ -64,13 +64,17 @@ export function modeOf({ query }: KvRequest): 'ap' | 'cp' {
 }
 
 /** The requested page of a scan. */
-export function rangeOf({ query }: KvRequest): {
-  readonly prefix: string
-  readonly after: string
-  readonly limit: number
-} {
+export function rangeOf({ query }: KvRequest): RangeOptions & { readonly limit: number } {
   const limit = numberIn(query, 'limit', { min: 1, max: ENTRIES_MAX }) ?? ENTRIES
-  return { prefix: query.get('prefix') ?? '', after: query.get('after') ?? '', limit }
+  const reverse = query.get('reverse') ?? 'false'
+  if (reverse !== 'true' && reverse !== 'false') throw invalid(`reverse is ${shown(reverse)}: use true or false`)
+  return {
+    prefix: query.get('prefix'),
+    after: query.get('after'),
+    before: query.get('before'),
+    reverse: reverse === 'true',
+    limit,
+  }
 }
 
 /** A number of replicas, or a name or an expression that the core checks. */

@@ -81,7 +81,7 @@ export class KvRoutes {
     return putAnswer(await keyspace.deleteCurrent(request.key, options))
   }
 
-  /** A page of a keyspace in key order. `next` is the `after` of the following page, if there is one. */
+  /** A page of a keyspace in key order. `next` is the `after` of the following page, or in reverse its `before`. */
   async scan(request: KvRequest): Promise<Answer> {
     const { limit, ...from } = rangeOf(request)
     const range = { ...from, limit: limit + 1 }

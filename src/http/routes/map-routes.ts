@@ -103,7 +103,7 @@ export class MapRoutes {
     })
   }
 
-  /** A page of entries in key order. `next` is the `after` of the following page, if there is one. */
+  /** A page of entries in key order. `next` is the `after` of the following page, or in reverse its `before`. */
   async scan(request: KvRequest): Promise<Answer> {
     const options = callOptionsOf(request, SCAN_QUERY, this.#limits)
     const { limit, ...range } = rangeOf(request)

@@ -7,7 +7,7 @@
  */
 import { invalid } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
-import type { ChangeOptions, LookOptions } from '../../api/calls/call-options.ts'
+import type { ChangeOptions, LookOptions, RangeOptions } from '../../api/calls/call-options.ts'
 import type { CpKeyspace } from '../../api/keyspaces/cp-keyspace.ts'
 import type { Changed, Register } from '../../api/keyspaces/register.ts'
 import { numberIn } from '../request/address.ts'
@@ -59,7 +59,7 @@ export async function deleteRegister(keyspace: CpKeyspace, request: RegisterRequ
 export async function* scanRegisters(
   keyspace: CpKeyspace,
   request: KvRequest & { readonly timeoutMsMax: number },
-  range: { readonly prefix: string; readonly after: string; readonly limit: number },
+  range: RangeOptions,
 ): AsyncGenerator<{ readonly key: string; readonly text: string }> {
   const options = callOptionsOf(request, SCAN_QUERY, request)
   for await (const { key, entry } of keyspace.scan({ ...options, ...range })) {

@@ -318,8 +318,9 @@ function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): W
     case KIND.read: {
       const keyspace = reader.whole()
       const key = readKey(reader, limits)
-      const wanted = readWanted(reader)
+      const wanted = readWanted(reader, WANTED.withoutValues)
       const read = { kind: 'read', id, round, keyspace, key, digest: wanted !== WANTED.record } as const
+      if (wanted === WANTED.withoutValues) return { ...read, digest: false, omitsValues: true }
       return wanted === WANTED.other ? { ...read, held: reader.whole() } : read
     }
     case KIND['read-answer']:
@@ -345,9 +346,10 @@ function readMessage(reader: ByteReader, limits: MessageLimits, kind: number): W
       const keyspace = reader.whole()
       const key = readKey(reader, limits)
       const recoveryEpochs = readRecoveryEpochs(reader)
-      const wanted = readWanted(reader)
+      const wanted = readWanted(reader, WANTED.withoutValues)
       const digest = wanted !== WANTED.record
       const read = { kind: 'read-register', id, round, keyspace, key, recoveryEpochs, digest } as const
+      if (wanted === WANTED.withoutValues) return { ...read, digest: false, omitsValues: true }
       return wanted === WANTED.other ? { ...read, held: reader.whole() } : read
     }
     case KIND['read-register-ok']: {

@@ -74,16 +74,23 @@ export const memberSet: Field<MemberSet> = {
   },
 }
 
-/** What a read asks for: the record, its digest, or a small record only if it has another digest than the one that follows. */
-export const WANTED = { record: 0, digest: 1, other: 2 } as const
+/**
+ * What a read asks for: the record, its digest, a small record only if it has another digest than the one that follows, or the record
+ * without its values. No batch asks for the last.
+ */
+export const WANTED = { record: 0, digest: 1, other: 2, withoutValues: 3 } as const
 
-export function writeWanted(writer: ByteWriter, { digest, held }: Pick<Read, 'digest' | 'held'>): void {
-  writer.uint8(digest ? (held === undefined ? WANTED.digest : WANTED.other) : WANTED.record)
+export function writeWanted(
+  writer: ByteWriter,
+  { digest, held, omitsValues }: Pick<Read, 'digest' | 'held' | 'omitsValues'>,
+): void {
+  if (digest) writer.uint8(held === undefined ? WANTED.digest : WANTED.other)
+  else writer.uint8(omitsValues === true ? WANTED.withoutValues : WANTED.record)
   if (digest && held !== undefined) writer.float64(held)
 }
 
-export function readWanted(reader: ByteReader): number {
+export function readWanted(reader: ByteReader, most: number = WANTED.other): number {
   const wanted = reader.uint8()
-  if (wanted > WANTED.other) throw new Malformed(`unknown value ${wanted} for what a read asks for`)
+  if (wanted > most) throw new Malformed(`unknown value ${wanted} for what a read asks for`)
   return wanted
 }

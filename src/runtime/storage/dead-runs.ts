@@ -5,7 +5,7 @@
  * write that can give a value to a key without one, before the write is acknowledged.
  */
 import { compareKeys } from '../../core/base/key-order.ts'
-import { keyAfter } from './scan-start.ts'
+import { keyAfter } from '../../core/model/records/scan-start.ts'
 import { ownText } from '../../core/base/own-text.ts'
 
 /** No key from `from` on and before `to` has a value that lasts longer than `diedAtMs`. */

@@ -6,7 +6,7 @@ import { diesAt } from '../../core/model/records/tombstone.ts'
 import { versionsOf } from '../../core/model/records/merge.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
 import type { KeyspaceRuns } from './dead-runs.ts'
-import { keyAfter, startOf } from './scan-start.ts'
+import { keyAfter, reverseStartOf, startOf } from '../../core/model/records/scan-start.ts'
 import type { LiveRange, LiveResult, ScanRange, StoragePage } from './storage.ts'
 import { performance } from '../system/timers.ts'
 
@@ -39,11 +39,11 @@ class LivePage {
   readonly #runs: KeyspaceRuns
   readonly #begun: number
   readonly #entries: RecordWrite[] = []
-  /** The start of the next part, and its maximum number of records. */
-  #from: string
+  /** The start of the next part, and its maximum number of records. A reverse page may know none before its first key. */
+  #from: string | undefined
   #partMax: number
   /** The current run of dead keys: its start, its length, and the time at which the last of them died. */
-  #deadFrom: string
+  #deadFrom: string | undefined
   #dead = 0
   #diedAtMs = -Infinity
   readonly #endsAtMs = performance.now() + PAGE_MS
@@ -53,15 +53,15 @@ class LivePage {
     this.#range = range
     this.#runs = runs
     this.#begun = begun
-    this.#from = this.#deadFrom = startOf(range)
+    this.#from = this.#deadFrom = range.isReverse === true ? reverseStartOf(range) : startOf(range)
     this.#partMax = Math.min(range.limit, PART_MAX)
   }
 
   next(): ScanRange {
     const { nowMs, ...range } = this.#range
-    const run = this.#runs.at(this.#from, nowMs)
+    const run = this.#from === undefined ? undefined : this.#runs.at(this.#from, nowMs)
     if (run !== undefined) {
-      this.#from = run.to
+      this.#from = range.isReverse === true ? run.from : run.to
       this.#diedAtMs = Math.max(this.#diedAtMs, run.diedAtMs)
       this.#dead += RUN_MIN
     }
@@ -71,14 +71,15 @@ class LivePage {
   add({ entries, done }: StoragePage): void {
     const { limit, nowMs, sizeBytesMax } = this.#range
     for (const entry of entries) {
+      this.#deadFrom ??= this.#before(entry.key)
       const diesAtMs = diesAt(entry.record)
       if (diesAtMs <= nowMs) {
         this.#dead++
         this.#diedAtMs = Math.max(this.#diedAtMs, diesAtMs)
         continue
       }
-      this.#learn(entry.key)
-      this.#deadFrom = keyAfter(entry.key)
+      this.#learn(this.#before(entry.key))
+      this.#deadFrom = this.#behind(entry.key)
       this.#entries.push(entry)
       const { record } = entry
       for (const { value } of record.kind === 'register' ? [record.state] : versionsOf(record))
@@ -86,7 +87,7 @@ class LivePage {
       if (this.#entries.length >= limit || this.#sizeBytes > sizeBytesMax) return this.#end(entry.key)
     }
     const last = entries.at(-1)?.key
-    if (last !== undefined) this.#from = keyAfter(last)
+    if (last !== undefined) this.#from = this.#behind(last)
     if (done || performance.now() >= this.#endsAtMs) {
       // The next page continues there, so the run may be longer.
       this.#learn(this.#from, done ? RUN_MIN : 1)
@@ -95,10 +96,20 @@ class LivePage {
     this.#partMax = Math.min(2 * this.#partMax, PART_MAX)
   }
 
-  #learn(to: string, deadMin = RUN_MIN): void {
-    if (this.#dead >= deadMin) {
-      this.#runs.learn({ from: this.#deadFrom, to, diedAtMs: this.#diedAtMs }, this.#begun)
-    }
+  /** The start of a part that has this key as its first. */
+  #before(key: string): string {
+    return this.#range.isReverse === true ? keyAfter(key) : key
+  }
+
+  /** The start of the part that follows this key. */
+  #behind(key: string): string {
+    return this.#range.isReverse === true ? key : keyAfter(key)
+  }
+
+  #learn(end: string | undefined, deadMin = RUN_MIN): void {
+    const [from, to] = this.#range.isReverse === true ? [end, this.#deadFrom] : [this.#deadFrom, end]
+    if (this.#dead >= deadMin && from !== undefined && to !== undefined)
+      this.#runs.learn({ from, to, diedAtMs: this.#diedAtMs }, this.#begun)
     this.#dead = 0
     this.#diedAtMs = -Infinity
   }

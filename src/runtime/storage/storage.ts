@@ -5,6 +5,7 @@
  * that fails its checksum. A failed commit is final: the caller stops the replica. Keys are well-formed strings, which
  * the codec and the API have checked.
  */
+import type { PageStart } from '../../core/model/records/scan-start.ts'
 import type { Stamp } from '../../core/model/records/lww-record.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../core/model/records/record.ts'
 import type { Found, Lookup, NamedLookup, RecordIndex } from '../../core/model/hash-tree/record-lookup.ts'
@@ -20,13 +21,8 @@ export interface StorageIdentity {
   readonly incarnation: number
 }
 
-export interface ScanRange {
+export interface ScanRange extends PageStart {
   readonly keyspace: number
-  readonly prefix: string
-  /** Only keys that come after this key. */
-  readonly after: string
-  /** Only keys from this one on. */
-  readonly from?: string
   readonly limit: number
   /** The page ends with the record at which the encoded keys and records exceed this size. */
   readonly sizeBytesMax: number
@@ -45,7 +41,10 @@ export interface StoragePage {
 }
 
 /** A range in which only records with a value are returned. */
-export interface LiveRange extends Pick<ScanRange, 'keyspace' | 'prefix' | 'after' | 'limit' | 'sizeBytesMax'> {
+export interface LiveRange extends Pick<
+  ScanRange,
+  'keyspace' | 'prefix' | 'after' | 'isReverse' | 'limit' | 'sizeBytesMax'
+> {
   /** In Unix milliseconds. Values that have expired by then are skipped. */
   readonly nowMs: number
 }

@@ -17,7 +17,6 @@ import { GroupCommit } from '../../runtime/storage/disk/group-commit.ts'
 import { PackedRecords } from '../../runtime/storage/disk/packed-records.ts'
 import { RecordTable } from '../../runtime/storage/disk/record-cache.ts'
 import { scanLive } from '../../runtime/storage/live-pages.ts'
-import { startOf } from '../../runtime/storage/scan-start.ts'
 import type {
   EncodedRecords,
   LiveRange,
@@ -105,12 +104,12 @@ export class VirtualStorage implements Storage {
 
   async scan(range: ScanRange): Promise<StoragePage> {
     this.#assertOpen()
-    const { keyspace, prefix, limit, sizeBytesMax } = range
+    const { limit, sizeBytesMax } = range
     const written = new ByteWriter()
     const entries: RecordWrite[] = []
     let keyBytes = 0
     let done = true
-    for (const entry of this.#parts.disk.inOrder({ keyspace, prefix, start: startOf(range) })) {
+    for (const entry of this.#parts.disk.inOrder(range)) {
       done = entries.length < limit && keyBytes + written.length <= sizeBytesMax
       if (!done) break
       keyBytes += Buffer.byteLength(entry.key)

@@ -247,6 +247,7 @@ describe('keys', () => {
     const keyspace = cluster.store.keyspace<number>('list')
     for (const key of ['b', 'a', 'c', 'x']) await keyspace.put(key, key.charCodeAt(0))
     expect((await run('scan', 'list', '--limit', '2')).stdout).toBe('a\t97\nb\t98\n')
+    expect((await run('scan', 'list', '--reverse', '--before', 'x', '--limit', '2')).stdout).toBe('c\t99\nb\t98\n')
     const { stdout } = await run('scan', 'list', '--after', 'b', '--json')
     const rows = stdout
       .trim()

@@ -56,6 +56,9 @@ describe.for(['', '?mode=cp'])('a map made with "%s"', (mode) => {
     })
     const rest = await ask(`${map}/${name}?prefix=list&after=list-b`)
     expect(rest.json).toEqual({ entries: [{ key: 'list-c', value: 'list-c' }] })
+    const last = await ask(`${map}/${name}?prefix=list&reverse=true&before=list-c&limit=1`)
+    expect(last.json).toEqual({ entries: [{ key: 'list-b', value: 'list-b' }], next: 'list-b' })
+    expect((await ask(`${map}/${name}?reverse=yes`)).status).toBe(400)
   })
 })
 

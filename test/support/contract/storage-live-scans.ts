@@ -13,7 +13,13 @@ const KEYS = 400
 const SIZE_BYTES_MAX = 2 ** 20
 
 const index = fc.nat({ max: KEYS - 1 })
-const scan = fc.record({ after: fc.option(index), limit: fc.constantFrom(1, 2, 1_000), nowMs: fc.nat({ max: 4 }) })
+const scan = fc.record({
+  after: fc.option(index),
+  limit: fc.constantFrom(1, 2, 1_000),
+  nowMs: fc.nat({ max: 4 }),
+  isReverse: fc.boolean(),
+  prefix: fc.constantFrom('', 'k', 'k', 'k1'),
+})
 const STEP = fc.oneof(
   {
     weight: 3,
@@ -76,21 +82,24 @@ export function describeLiveScans(opened: () => Promise<Storage>): void {
             const expires = step.expires ?? undefined
             stage(keyOf(step.at), { kind: 'lww', op: 1, at: ++at, value: Buffer.from('v'), expires })
           } else {
-            const { after, limit, nowMs } = step.scan
-            const range = { keyspace, prefix: 'k', after: after === null ? '' : keyOf(after), limit, nowMs }
+            const { after, nowMs, limit, isReverse, prefix } = step.scan
+            const range = { ...step.scan, keyspace, after: after === null ? '' : keyOf(after) }
             const found = keysIn(storage, range)
             if (step.kind === 'scan beside') {
               beside.push(found)
               continue
             }
-            const live = [...map].filter(([key, record]) => compareKeys(key, range.after) > 0 && !isDead(record, nowMs))
-            const expected = live.map(([key]) => key).toSorted(compareKeys)
+            const sign = isReverse ? -1 : 1
+            const isAhead = (key: string): boolean =>
+              key.startsWith(prefix) && (after === null || sign * compareKeys(key, range.after) > 0)
+            const live = [...map].filter(([key, record]) => isAhead(key) && !isDead(record, nowMs))
+            const expected = live.map(([key]) => key).toSorted((a, b) => sign * compareKeys(a, b))
             expect(await found).toEqual(expected.slice(0, limit))
           }
         }
         await Promise.all(beside)
       }),
-      { numRuns: 15, seed: 19_980_401 },
+      { numRuns: 30, seed: 19_980_401 },
     )
   })
 
@@ -115,6 +124,8 @@ export function describeLiveScans(opened: () => Promise<Storage>): void {
     expect(await read()).toEqual([['k2999'], 3_000])
     expect(await read()).toEqual([['k2999'], 1])
     storage.stage({ keyspace: KEYSPACE, key: 'k1500', record: { kind: 'lww', op: 1, at: 2, value: Buffer.from('v') } })
+    expect(await read()).toEqual([['k1500'], 1])
+    Object.assign(range, { isReverse: true, after: 'k2999' })
     expect(await read()).toEqual([['k1500'], 1])
   })
 }

@@ -38,10 +38,11 @@ export function range({
   keyspace = KEYSPACE,
   prefix = '',
   after = '',
+  isReverse = false,
   limit = 1000,
   sizeBytesMax = 2 ** 30,
 }: Partial<ScanRange> = {}): ScanRange {
-  return { keyspace, prefix, after, limit, sizeBytesMax }
+  return { keyspace, prefix, after, isReverse, limit, sizeBytesMax }
 }
 
 export function committed(storage: Storage): Promise<void> {
@@ -66,6 +67,7 @@ export type Step =
       readonly kind: 'scan'
       readonly prefix: string
       readonly after: string
+      readonly isReverse: boolean
       readonly limit: number
       readonly sizeBytesMax: number
     }
@@ -89,6 +91,7 @@ export const STEP: fc.Arbitrary<Step> = fc.oneof(
       kind: fc.constant('scan' as const),
       prefix: KEY_OR_NONE,
       after: KEY_OR_NONE,
+      isReverse: fc.boolean(),
       limit: fc.integer({ min: 1, max: 20 }),
       sizeBytesMax: fc.integer({ min: 0, max: 500 }),
     }),
@@ -146,12 +149,13 @@ function recordOf({ key, at, tombstone }: Extract<Step, { kind: 'stage' }>): Sto
 
 function scanMap(
   map: ReadonlyMap<string, StoredRecord>,
-  { prefix, after, limit, sizeBytesMax }: ScanRange,
+  { prefix, after, isReverse, limit, sizeBytesMax }: ScanRange,
 ): StoragePage {
   const entries: RecordWrite[] = []
   let size = 0
-  for (const key of [...map.keys()].toSorted(compareKeys)) {
-    if (!key.startsWith(prefix) || compareKeys(key, after) <= 0) continue
+  const sign = isReverse === true ? -1 : 1
+  for (const key of [...map.keys()].toSorted((a, b) => sign * compareKeys(a, b))) {
+    if (!key.startsWith(prefix) || (after !== '' && sign * compareKeys(key, after) <= 0)) continue
     if (entries.length === limit || size > sizeBytesMax) return { entries, done: false }
     const write = { keyspace: KEYSPACE, key, record: map.get(key) as StoredRecord }
     entries.push(write)

@@ -125,3 +125,21 @@ test.for([
     expect((await promisify(store.get)('id')) === null).toBe(lifeMs === 0)
   }
 })
+
+test('touch: writes only if the expiry moves or the cookie has changed, and get has the date of the expiry', async () => {
+  const map = cluster().store.map('sessions')
+  const store = quorateSessions(session, map)
+  const of = (leftMs: number, originalMaxAge = HOUR_MS) => ({
+    cookie: { originalMaxAge, expires: new Date(Date.now() + leftMs) },
+  })
+  const vector = async (): Promise<unknown> => (await map.details('slide')).vector
+  await promisify(store.set)('slide', of(HOUR_MS))
+  const first = await vector()
+  await promisify(store.touch)('slide', of(HOUR_MS + 5_000))
+  expect(await vector()).toBe(first)
+  await promisify(store.touch)('slide', of(2 * HOUR_MS))
+  const found = await promisify(store.get)('slide')
+  expect(new Date(found?.cookie.expires as string).getTime() - Date.now()).toBeGreaterThan(1.9 * HOUR_MS)
+  await promisify(store.touch)('slide', of(2 * HOUR_MS, DAY_MS))
+  expect(await promisify(store.get)('slide')).toMatchObject({ cookie: { originalMaxAge: DAY_MS } })
+})

@@ -2,7 +2,6 @@
  * What the conformance tests of abstract-level do not cover: ranges of several pages.
  */
 import { expect, test } from 'vitest'
-import { middleOf, textBefore } from '../../../src/adapters/key-range.ts'
 import { QuorateLevel } from '../../../src/adapters/level.ts'
 import { sharedCluster } from '../../support/clusters.ts'
 import { inOneWorld } from '../../support/virtual-world.ts'
@@ -25,18 +24,4 @@ test('ranges of many pages: are read in both directions', async () => {
   expect(await level.keys({ ...range, reverse: true }).all()).toEqual(keys.slice(11, 901).toReversed())
   await level.clear({ reverse: true, limit: 600 })
   expect(await level.keys().all()).toEqual(keys.slice(0, 900))
-})
-
-test.each([
-  ['/a', '/c'],
-  ['/a', '/b'],
-  ['/a', '/b5'],
-  ['/a', '/a\0\0'],
-  ['/aÿ', '/b'],
-  ['/aÿÿ', '/b\0'],
-  ['/', '/\u0100'],
-])('the middle of %j and %j: lies between them', (from, end) => {
-  const middle = middleOf({ from, end }) ?? ''
-  expect(middle > from && middle < end).toBe(true)
-  expect(textBefore(end) < end).toBe(true)
 })

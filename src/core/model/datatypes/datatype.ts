@@ -24,13 +24,14 @@ import {
 } from './counter-state.ts'
 import {
   bytesOf,
-  putAll,
+  replaceAll,
   textOf,
   decodeFields,
   encodeFields,
   joinFields,
   NO_FIELDS,
   replaceFields,
+  type NamedPart,
   type TypedField,
   type FieldState,
 } from './field-state.ts'
@@ -50,8 +51,11 @@ export type Change =
   | { readonly kind: 'clear' }
   /** Several values of a set. Each gets a dot, and the write has the last one. */
   | { readonly kind: 'put-all'; readonly names: readonly Uint8Array[] }
+  /** These two are like `put-all`, and need the capability `gathered-changes`. */
+  | { readonly kind: 'remove-all'; readonly names: readonly Uint8Array[] }
+  | { readonly kind: 'put-fields'; readonly names: readonly Uint8Array[]; readonly contents: readonly Uint8Array[] }
 
-const KINDS = ['add', 'put', 'remove', 'clear', 'put-all'] as const
+const KINDS = ['add', 'put', 'remove', 'clear', 'put-all', 'remove-all', 'put-fields'] as const
 /** A flag in the kind byte: without it, a replica of 0.3.0 refuses to shrink a state that is beyond `valueBytesMax`. */
 const TAKES_LARGE = 0x80
 
@@ -60,6 +64,7 @@ const TAKES_LARGE = 0x80
  * bytes, since concurrent writes are merged with it.
  */
 const LONG_AGO = 1
+const NO_CONTENT = new Uint8Array(0)
 
 /** Encodes a change for the coordinating replica, with the versions that the writer has read. */
 export function encodeChange(change: Change, read: readonly Version[]): Uint8Array {
@@ -67,13 +72,13 @@ export function encodeChange(change: Change, read: readonly Version[]): Uint8Arr
   const sizeBytes = parts.reduce((sum, part) => sum + fieldBytes(part), 1 + NUMBER_BYTES)
   const writer = new StateWriter(sizeBytes)
   writer.uint8(KINDS.indexOf(change.kind) | TAKES_LARGE)
-  writer.number(change.kind === 'add' ? change.amount : change.kind === 'put-all' ? change.names.length : 0)
+  writer.number(change.kind === 'add' ? change.amount : 'names' in change ? change.names.length : 0)
   for (const part of parts) writer.field(part)
   return writer.bytes
 }
 
 function partsOf(change: Change): readonly Uint8Array[] {
-  if (change.kind === 'put-all') return change.names
+  if ('names' in change) return 'contents' in change ? [...change.names, ...change.contents] : change.names
   return 'name' in change ? [change.name, ...('content' in change ? [change.content] : [])] : []
 }
 
@@ -102,14 +107,26 @@ function changeOf(kind: Change['kind'] | undefined, amount: number, reader: Stat
       return { kind, name: reader.field() }
     case 'clear':
       return { kind }
-    case 'put-all': {
-      const names = [reader.field()]
-      while (names.length < amount) names.push(reader.field())
-      return { kind, names }
-    }
+    case 'put-all':
+    case 'remove-all':
+      return { kind, names: readParts(reader, amount) }
+    case 'put-fields':
+      return { kind, names: readParts(reader, amount), contents: readParts(reader, amount) }
     case undefined:
       throw damaged()
   }
+}
+
+function readParts(reader: StateReader, count: number): Uint8Array[] {
+  const parts = [reader.field()]
+  while (parts.length < count) parts.push(reader.field())
+  return parts
+}
+
+function namedPartsOf(change: Extract<Change, { readonly names: unknown }>): readonly NamedPart[] {
+  if (change.kind === 'remove-all') return change.names.map((name) => ({ name }))
+  const contents = change.kind === 'put-fields' ? change.contents : []
+  return change.names.map((name, index) => ({ name, content: contents[index] ?? NO_CONTENT }))
 }
 
 /**
@@ -131,7 +148,7 @@ export function assignChange(
   if (after === undefined) return undefined
   const { value, isEmpty, hasGrown } = after
   if (value.length > (write.bytesMax ?? Infinity) && hasGrown) return undefined
-  const dot = change.kind === 'put-all' ? { actor, counter: first.counter + change.names.length - 1 } : first
+  const dot = 'names' in change ? { actor, counter: first.counter + change.names.length - 1 } : first
   const context = dot === first ? write.context : withAllUpTo(write.context, dot)
   return deltaOf(
     { op: write.op, at: write.at, by: write.by, context, value, expires: isEmpty ? LONG_AGO : undefined },
@@ -163,8 +180,8 @@ function withFields(held: readonly Uint8Array[], change: Change, write: Dot & { 
   if (change.kind === 'add') throw damaged()
   const before = fieldsOf(held)
   const state =
-    change.kind === 'put-all'
-      ? putAll(before, write, change.names)
+    'names' in change
+      ? replaceAll(before, write, namedPartsOf(change))
       : replaceFields(before, write, change.kind === 'clear' ? {} : change)
   const hasGrown = bytesOf(state.fields) > bytesOf(before.fields)
   return { value: encodeFields(state), isEmpty: state.fields.length === 0, hasGrown }

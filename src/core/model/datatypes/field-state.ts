@@ -25,6 +25,12 @@ export interface FieldState {
   readonly fields: readonly TypedField[]
 }
 
+/** A field to put, or without a content to remove. */
+export interface NamedPart {
+  readonly name: Uint8Array
+  readonly content?: Uint8Array
+}
+
 export const NO_FIELDS: FieldState = { seen: EMPTY_CONTEXT, fields: [] }
 
 export function joinFields(a: FieldState, b: FieldState): FieldState {
@@ -56,19 +62,21 @@ export function replaceFields(
   return { seen, fields: fields.toSpliced(offset < 0 ? fields.length : offset, 0, put) }
 }
 
-/** The state after a write that puts these values into a set. Their dots begin with the given one. */
-export function putAll(
+/** The state after a write that puts these fields, or removes those without a content. Their dots begin with the given one. */
+export function replaceAll(
   state: FieldState,
   { actor, counter, at }: Pick<TypedField, 'actor' | 'counter' | 'at'>,
-  names: readonly Uint8Array[],
+  parts: readonly NamedPart[],
 ): FieldState {
-  const content = new Uint8Array(0)
-  const put = new Map(
-    names.map((name, index) => [textOf(name), { actor, counter: counter + index, at, name, content }]),
+  const changed = new Map(
+    parts.map(({ name, content }, index) => [
+      textOf(name),
+      content && { actor, counter: counter + index, at, name, content },
+    ]),
   )
-  const others = state.fields.filter(({ name }) => !put.has(textOf(name)))
-  const seen = withAllUpTo(state.seen, { actor, counter: counter + names.length - 1 })
-  return { seen, fields: [...others, ...put.values()].toSorted(byDot) }
+  const others = state.fields.filter(({ name }) => !changed.has(textOf(name)))
+  const seen = withAllUpTo(state.seen, { actor, counter: counter + parts.length - 1 })
+  return { seen, fields: [...others, ...changed.values().filter((field) => field !== undefined)].toSorted(byDot) }
 }
 
 const latin1 = new TextDecoder('latin1')

@@ -21,6 +21,13 @@ const SLASH = '/'
 /** Begins the rank of a version, if it has one (rank.ts). No id contains it. */
 export const RANK_MARK = '~'
 
+/** Stands in place of the session in a version that only gives a value another expiry. No id contains it. */
+export const RENEWAL = '!'
+
+export function isRenewal(by: string | undefined): boolean {
+  return by !== undefined && withoutRank(by).endsWith(RENEWAL)
+}
+
 export function withoutRank(text: string): string {
   const at = text.indexOf(RANK_MARK)
   return at < 0 ? text : text.slice(0, at)
@@ -34,5 +41,5 @@ export function parseAuthor(stored: string): Author {
   const text = withoutRank(stored)
   const at = text.indexOf(SLASH)
   if (at < 0) return { coordinator: text, session: undefined }
-  return { coordinator: text.slice(0, at), session: text.slice(at + 1) || undefined }
+  return { coordinator: text.slice(0, at), session: isRenewal(text) ? undefined : text.slice(at + 1) || undefined }
 }

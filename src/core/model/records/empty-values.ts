@@ -1,5 +1,5 @@
 /**
- * Records for a reader that lists keys. They merge, rank and expire like the whole records, and must never be stored.
+ * Records for a reader that only asks which keys exist. They merge, rank and expire like the whole records, and must never be stored.
  */
 import type { RecordWrite, Sibling, StoredRecord } from './record.ts'
 

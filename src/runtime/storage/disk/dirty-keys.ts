@@ -7,7 +7,7 @@ import { compareKeys } from '../../../core/base/key-order.ts'
 import type { ByteWriter } from '../../codec/bytes.ts'
 import type { DiskChange } from './level-save.ts'
 import type { KnownKeys, RecordTable } from './record-cache.ts'
-import { startOf } from '../scan-start.ts'
+import { belowStartOf } from '../../../core/model/records/scan-start.ts'
 import { TEXT_LENGTH_BYTES } from '../memory/record-arena.ts'
 import { SortedKeys } from '../memory/sorted-keys.ts'
 import type { ScanRange } from '../storage.ts'
@@ -108,11 +108,11 @@ export class DirtyKeys {
     const page: DirtyRecord[] = []
     const listed = this.#keyspaces.get(keyspace)
     if (listed === undefined) return page
-    const start = startOf(range)
+    const isBelow = belowStartOf(range)
     let count = 0
     let sizeBytes = 0
     listed.sorted.walk(
-      (index) => compareKeys(listed.keys[index] as string, start) < 0,
+      (index) => isBelow(listed.keys[index] as string),
       (index) => {
         const key = listed.keys[index] as string
         const entry = listed.entries[index] as number
@@ -127,6 +127,7 @@ export class DirtyKeys {
         sizeBytes += change.sizeBytes
         return !isFull
       },
+      range.isReverse,
     )
     return page
   }

@@ -1,5 +1,5 @@
 /**
- * A page of records in key order: LevelDB's rows merged with the changes that it does not have yet.
+ * A page of records in the order of their keys, or in reverse: LevelDB's rows merged with the changes that it does not have yet.
  *
  * The iterator sees LevelDB as it was when the scan was called, and the pending changes were collected in the same
  * turn, so a page is a consistent snapshot however long it takes to read. The disk is read in the background, a few
@@ -7,13 +7,13 @@
  */
 import type { Iterator } from 'classic-level'
 import { QuorateError } from '../../../core/base/errors.ts'
-import { compareKeys } from '../../../core/base/key-order.ts'
+import { orderOf, type KeyOrder } from '../../../core/base/key-order.ts'
 import type { RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
 import { ByteReader } from '../../codec/bytes.ts'
 import { readKept, RECORD_LIMITS } from '../../codec/record-codec.ts'
 import type { DirtyRecord } from './dirty-keys.ts'
 import { diskKey, keyOf, sizeOnDisk, upperBound, type Database } from './level-format.ts'
-import { startOf } from '../scan-start.ts'
+import { reverseStartOf, startOf } from '../../../core/model/records/scan-start.ts'
 import type { ScanRange, StoragePage } from '../storage.ts'
 
 export interface ScanSources {
@@ -49,7 +49,7 @@ export async function scanLevel(range: ScanRange, sources: ScanSources): Promise
     return await mergePage(range, {
       ...sources,
       rows,
-      dirty: sources.dirty.toSorted((a, b) => compareKeys(a.key, b.key)),
+      dirty: sources.dirty.toSorted((a, b) => orderOf(range)(a.key, b.key)),
     })
   } finally {
     await rows.close().finally(() => sources.turns.pass())
@@ -90,7 +90,7 @@ async function mergePage(range: ScanRange, { rows, dirty, decode }: PageSources)
     const row = rows.peek() ?? (rows.hasEnded ? undefined : await rows.more(rowsFor(room, dirty.length - next)))
     if (row === undefined && fresh === undefined) return { entries, damaged, done: true }
     const { key } = rows
-    const order = compareRowToDirty(row === undefined ? undefined : key, fresh)
+    const order = compareRowToDirty(row === undefined ? undefined : key, fresh, orderOf(range))
     const isErased = order >= 0 && fresh?.record === undefined
     // An erased key takes no room, and does not count as a further entry.
     if (!isErased && room <= 0) return { entries, damaged, done: false }
@@ -129,9 +129,9 @@ function decoded(decode: () => StoredRecord): StoredRecord | undefined {
 }
 
 /** Negative if the row comes first; zero if the pending change supersedes it. */
-function compareRowToDirty(key: string | undefined, fresh: DirtyRecord | undefined): number {
+function compareRowToDirty(key: string | undefined, fresh: DirtyRecord | undefined, order: KeyOrder): number {
   if (key === undefined) return 1
-  return fresh === undefined ? -1 : compareKeys(key, fresh.key)
+  return fresh === undefined ? -1 : order(key, fresh.key)
 }
 
 /** The rows of a range, read ahead. */
@@ -146,9 +146,12 @@ class Rows {
   #at = 0
 
   constructor(range: ScanRange, { database, prefix }: ScanSources) {
+    const reverse = range.isReverse === true
+    const end = reverse ? reverseStartOf(range) : undefined
     this.#iterator = database.iterator({
-      gte: diskKey(prefix, startOf(range)),
-      lt: upperBound(prefix, range.prefix),
+      gte: diskKey(prefix, reverse ? range.prefix : startOf(range)),
+      lt: end === undefined ? upperBound(prefix, range.prefix) : diskKey(prefix, end),
+      reverse,
       highWaterMarkBytes: Math.min(range.sizeBytesMax, READ_BYTES_MAX),
       signal: this.#abort.signal,
     })

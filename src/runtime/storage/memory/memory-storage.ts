@@ -6,7 +6,6 @@
  * incarnation, or dots would be assigned twice.
  */
 import { QuorateError } from '../../../core/base/errors.ts'
-import { compareKeys } from '../../../core/base/key-order.ts'
 import type { Stamp } from '../../../core/model/records/lww-record.ts'
 import { diesAt } from '../../../core/model/records/tombstone.ts'
 import type { RecordChange, RecordWrite, StoredRecord } from '../../../core/model/records/record.ts'
@@ -19,7 +18,7 @@ import { copyLww, copyRegister, recordAt, replaceOlder } from './encoded-records
 import { KeyTable, merged } from './key-table.ts'
 import { scanLive } from '../live-pages.ts'
 import { RecordArena, TEXT_LENGTH_BYTES } from './record-arena.ts'
-import { startOf } from '../scan-start.ts'
+import { belowStartOf } from '../../../core/model/records/scan-start.ts'
 import { SortedKeys } from './sorted-keys.ts'
 import {
   NO_RECORD,
@@ -231,9 +230,8 @@ export class MemoryStorage implements Storage, EncodedRecords {
     const entries: RecordWrite[] = []
     let sizeBytes = 0
     let done = true
-    const start = startOf(range)
-    const isBelow = (record: number): boolean => compareKeys(arena.text(record), start) < 0
-    sorted.walk(isBelow, (record) => {
+    const isBelow = belowStartOf(range)
+    const visit = (record: number): boolean => {
       const key = arena.text(record)
       if (!key.startsWith(prefix)) return false
       if (entries.length >= limit || sizeBytes > sizeBytesMax) {
@@ -243,7 +241,8 @@ export class MemoryStorage implements Storage, EncodedRecords {
       sizeBytes += arena.sizeBytes(record) - TEXT_LENGTH_BYTES
       entries.push({ keyspace, key, record: this.#decoded.peek(record) })
       return true
-    })
+    }
+    sorted.walk((record) => isBelow(arena.text(record)), visit, range.isReverse)
     return { entries, done }
   }
 

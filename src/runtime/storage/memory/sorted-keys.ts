@@ -58,15 +58,16 @@ export class SortedKeys {
   }
 
   /**
-   * Visits records in order until the visitor returns false.
-   *
-   * @param isBelow whether a record precedes the first to visit.
+   * Visits records until the visitor returns false: upwards from the first that is not below, or in reverse from the last that is.
    */
-  walk(isBelow: (record: number) => boolean, visit: (record: number) => boolean): void {
-    const first = this.#chunkFor(isBelow)
-    for (let c = first; c < this.#chunks.length; c++) {
-      const chunk = this.#chunks[c] as number[]
-      for (let i = c === first ? countOf(chunk, isBelow) : 0; i < chunk.length; i++) {
+  walk(isBelow: (record: number) => boolean, visit: (record: number) => boolean, isReverse = false): void {
+    const chunks = this.#chunks
+    const first = Math.min(this.#chunkFor(isBelow), chunks.length - 1)
+    const step = isReverse ? -1 : 1
+    for (let c = first; c >= 0 && c < chunks.length; c += step) {
+      const chunk = chunks[c] as number[]
+      const below = c === first ? countOf(chunk, isBelow) : isReverse ? chunk.length : 0
+      for (let i = isReverse ? below - 1 : below; i >= 0 && i < chunk.length; i += step) {
         if (!visit(chunk[i] as number)) return
       }
     }

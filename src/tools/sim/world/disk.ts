@@ -5,6 +5,7 @@
  * remain, and a prefix of the running one. The change after the prefix is torn: its checksum is wrong, so it does not
  * count.
  */
+import { belowStartOf, type PageStart } from '../../../core/model/records/scan-start.ts'
 import type { Random } from '../../../core/base/random.ts'
 import { compareKeys } from '../../../core/base/key-order.ts'
 import { isDead } from '../../../core/model/records/tombstone.ts'
@@ -68,27 +69,19 @@ export class SimDisk implements Records {
 
   /** A page of records in key order. */
   scan(request: Scan | ScanLive): ScannedPage {
-    const { keyspace, prefix, after, limit } = request
     const entries: RecordWrite[] = []
-    for (const entry of this.inOrder({ keyspace, prefix, start: compareKeys(after, prefix) < 0 ? prefix : after })) {
-      if (entry.key === after) continue
+    for (const entry of this.inOrder(request)) {
       if (request.kind === 'scan-live' && isDead(entry.record, request.wallMs)) continue
-      if (entries.length >= limit) return { entries, done: false }
+      if (entries.length >= request.limit) return { entries, done: false }
       entries.push(entry)
     }
     return { entries, done: true }
   }
 
-  /** The records with a prefix, from the key `start` on, which is not below the prefix. */
-  *inOrder({
-    keyspace,
-    prefix,
-    start,
-  }: {
-    readonly keyspace: number
-    readonly prefix: string
-    readonly start: string
-  }): Generator<RecordWrite, void> {
+  /** The records of a range, in the order of its scan. */
+  *inOrder(range: PageStart & { readonly keyspace: number }): Generator<RecordWrite, void> {
+    const { keyspace, prefix, isReverse = false } = range
+    const isBelow = belowStartOf(range)
     const shelf = this.#visible.get(keyspace)
     if (shelf === undefined) return
     const keys = this.#sorted.get(shelf) ?? [...shelf.keys()].toSorted(compareKeys)
@@ -96,10 +89,11 @@ export class SimDisk implements Records {
     let [low, high] = [0, keys.length]
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (compareKeys(keys[middle] as string, start) < 0) low = middle + 1
+      if (isBelow(keys[middle] as string)) low = middle + 1
       else high = middle
     }
-    for (let key = keys[low]; key?.startsWith(prefix) === true; key = keys[++low]) {
+    let at = isReverse ? low - 1 : low
+    for (let key = keys[at]; key?.startsWith(prefix) === true; key = keys[isReverse ? --at : ++at]) {
       const record = shelf.get(key)?.record
       if (record !== undefined) yield { keyspace, key, record }
     }

@@ -859,8 +859,12 @@ export const anyAnswer: fc.Arbitrary<AnyAnswer> = fc.oneof(
 
 export const anyMessage: fc.Arbitrary<WireMessage> = fc.oneof(anyRequest, anyAnswer)
 
-/** A read of one key, with each of the three things that it can ask for. */
+/** A read of one key, with each of the four things that it can ask for. */
 function withWanted<Read>(read: fc.Arbitrary<Read>): fc.Arbitrary<Read & { digest: boolean; held?: number }> {
-  const wanted = fc.oneof(fc.record({ digest: fc.boolean() }), fc.record({ digest: fc.constant(true), held: whole }))
+  const wanted = fc.oneof(
+    fc.record({ digest: fc.boolean() }),
+    fc.record({ digest: fc.constant(true), held: whole }),
+    fc.constant({ digest: false, omitsValues: true }),
+  )
   return fc.tuple(read, wanted).map(([one, other]) => ({ ...one, ...other }))
 }

@@ -256,6 +256,14 @@ export const KNOWN_BYTES: readonly (readonly [WireMessage, string])[] = [
     '83 000000000000f03f 02 0000000000000040 010070 02007071 09000000',
   ],
   [
+    { kind: 'scan', ...HEAD, keyspace: 2, prefix: 'p', after: 'pq', limit: 9, omitsValues: true, isReverse: true },
+    'c7 83 000000000000f03f 02 0000000000000040 010070 02007071 09000000',
+  ],
+  [
+    { kind: 'read-register', ...HEAD, ...KEY, recoveryEpochs: [], digest: false, omitsValues: true },
+    '35 000000000000f03f 02 0000000000000040 01006b 0000 03',
+  ],
+  [
     { kind: 'scan-live', ...HEAD, keyspace: 2, prefix: 'p', after: 'pq', limit: 9, wallMs: 3, omitsValues: true },
     '85 000000000000f03f 02 0000000000000040 010070 02007071 09000000 0000000000000840',
   ],

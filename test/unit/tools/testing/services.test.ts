@@ -93,7 +93,10 @@ test.for<[string, () => unknown]>([
 })
 
 test('a run that does not replay: names the cause, and no seed', async () => {
-  const explored = explore(ALONE, () => assert.fail(savedRandom(8).toString('hex')))
+  const explored = explore(ALONE, async () => {
+    const bytes = await new Promise<Buffer>((resolve) => savedRandom(8, (_, made) => resolve(made)))
+    assert.fail(bytes.toString('hex'))
+  })
   await expect(explored).rejects.toThrow(/likely cause is real random bytes, [^,]*$/)
   await expect(explored).rejects.not.toThrow('QUORATE_SEED')
 })

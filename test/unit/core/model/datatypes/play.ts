@@ -47,7 +47,7 @@ class Oracle {
     const undone = this.#of(id)
     return [...known].some((other) => {
       const { change, sees } = this.events[other] as Event
-      if (!sees.has(id) || change.kind === 'add' || change.kind === 'put-all') return false
+      if (!sees.has(id) || change.kind === 'add' || 'names' in change) return false
       return change.kind === 'clear' || ('name' in undone && text(undone.name) === text(change.name))
     })
   }

@@ -1,0 +1,93 @@
+/** Calls that share their messages or leave out values give the same results as those that do not. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import type { MapOptions, QuorateError } from '../../../src/index.ts'
+import { inRack } from '../../support/rack.ts'
+
+const numbers = (length: number, from = 0): number[] => Array.from({ length }, (_, at) => from + at)
+
+test('a burst of changes of one set and one map of fields: has the effect of its order', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const set = rack.node('a').map<number>('sets', { type: 'set' })
+    const fields = rack.node('a').map<number>('fields', { type: 'map' })
+    await Promise.all([set.add('k', -1), fields.set('k', 'first', -1)])
+    const [inSet, inFields] = [new Set([-1]), new Map([['first', -1]])]
+    const changes = numbers(900).flatMap((at) => {
+      const [element, adds] = [(at * 7) % 101, Math.floor(at / 60) % 3 !== 1]
+      if (adds) inSet.add(element)
+      else inSet.delete(element)
+      if (adds) inFields.set(`${element}`, at)
+      else inFields.delete(`${element}`)
+      return adds
+        ? [set.add('k', element), fields.set('k', `${element}`, at)]
+        : [set.remove('k', element), fields.remove('k', `${element}`)]
+    })
+    await Promise.all(changes)
+    expect(await rack.node('b').map('sets', { type: 'set' }).get('k')).toEqual(inSet)
+    expect(await rack.node('b').map('fields', { type: 'map' }).get('k')).toEqual(Object.fromEntries(inFields))
+  }))
+
+test('additions that together exceed the size of a value: only those fail that do not fit', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const set = rack.node('a').map<string>('sets', { type: 'set' })
+    await set.add('k', 'x'.repeat(2 ** 20 - 20_000))
+    const added = ['first', 'a', 'y'.repeat(30_000), 'b'].map((value) =>
+      set.add('k', value).then(
+        () => 'ok',
+        ({ code }: QuorateError) => code,
+      ),
+    )
+    expect(await Promise.all(added)).toEqual(['ok', 'ok', 'QUORATE_LIMIT', 'ok'])
+    expect((await set.get('k')).size).toBe(4)
+  }))
+
+test('additions just before a drain: are stored', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const set = rack.node('a').map<number>('sets', { type: 'set' })
+    await set.add('k', -1)
+    const added = rack.machine('a').run(() => Promise.all(numbers(20).map((at) => set.add('k', at))))
+    await Promise.all([rack.stop('a'), added])
+    expect((await rack.node('b').map('sets', { type: 'set' }).get('k')).size).toBe(21)
+  }))
+
+test.for<MapOptions>([{}, { conflicts: 'lww' }, { mode: 'cp' }])(
+  'has of a client in %j: fetches no value, and repairs with the whole one',
+  (options) =>
+    inRack({}, async (rack) => {
+      await rack.named('abc')
+      const [old, value] = ['o', 'n'].map((letter) => letter.repeat(200_000))
+      const writer = rack.node('a').map('files', options)
+      const client = (await rack.client('f', 'abc')).map('files', options)
+      await writer.set('file', old)
+      await sleep(15_000)
+      await client.get('file')
+      const before = rack.sentBytes
+      expect([await client.has('file'), await client.has('none')]).toEqual([true, false])
+      expect(rack.sentBytes - before).toBeLessThan(10_000)
+      for (const at of numbers(12)) {
+        // Each write ends before the last replica has it, so the replicas that the client asks can differ.
+        rack.delay('ab', 'c', 300)
+        await writer.set(`new ${at}`, value)
+        if (at === 0) rack.cutLink('b', 'f')
+        expect(await client.has(`new ${at}`)).toBe(true)
+        expect(await rack.node('c').map('files', options).get(`new ${at}`)).toBe(value)
+      }
+    }),
+)
+
+test('a slow reader of many keys: gets no value that was replaced long before', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const map = rack.node('a').map<string>('flags')
+    const fill = (value: string): Promise<unknown> => map.setMany(numbers(600, 1_000).map((at) => [`${at}`, value]))
+    await fill('old')
+    const values: unknown[] = []
+    for await (const { value } of map.watch()) {
+      if (values.push(value) === 600) break
+      if (values.length === 20) await fill('new').then(() => sleep(500))
+    }
+    expect(values.filter((value) => value === 'old').length).toBeLessThan(40)
+  }))
