@@ -38,3 +38,11 @@ await test('AP: a seat can be sold twice, and all buyers but one get a refund', 
   })
   assert.ok(doubleSales > 0)
 })
+
+await test('AP: without a fault, a seat is sold once too', () =>
+  explore({ runs: 20 }, async ({ nodes, clock }) => {
+    const shops = await Promise.all(nodes.map((node) => openShop(node, 'ap')))
+    await clock.advance('5s')
+    const bought = await Promise.all(shops.map((shop, at) => shop.buy(nodes[at]?.id ?? '', 'ap')))
+    assert.deepEqual(bought.flat(), ['1A'])
+  }))

@@ -39,7 +39,7 @@ async function work(replicas) {
   // The worker that slept is told here that it had lost the lock: too late for what it wrote.
   await job.catch((error) => assert.ok(error instanceof QuorateError))
   await client.close()
-  process.disconnect()
+  process.disconnect?.()
 }
 
 /** @type {(worker: Worker, kind: 'holds' | 'writes') => Promise<number>} */

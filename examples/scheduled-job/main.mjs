@@ -28,7 +28,7 @@ async function work(replicas) {
   await emitted(process, 'message')
   await job.close()
   await store.close()
-  process.disconnect()
+  process.disconnect?.()
 }
 
 async function story() {

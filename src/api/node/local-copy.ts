@@ -1,5 +1,7 @@
 /** Decodes one replica's own copy of a key, for inspecting divergence. */
 import { versionsOf } from '../../core/model/records/merge.ts'
+import type { CausalContext } from '../../core/model/records/causal-context.ts'
+import type { Dot } from '../../core/model/records/dotted-record.ts'
 import { isGone } from '../../core/model/records/tombstone.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
 import { wallClockMs } from '../../runtime/system/wall-clock.ts'
@@ -13,6 +15,8 @@ export interface Copy {
   readonly values: readonly unknown[]
   /** Only for a register. */
   readonly revision: number | undefined
+  /** @internal In a keyspace with siblings: the writes that the copy includes, and the one that made each value. */
+  readonly causality?: { readonly context: CausalContext; readonly dots: readonly Dot[] }
 }
 
 export function copyOf(storage: Storage, definition: KeyspaceDefinition, key: string): Copy {
@@ -29,5 +33,7 @@ export function copyOf(storage: Storage, definition: KeyspaceDefinition, key: st
   const now = wallClockMs()
   const live = versionsOf(record).filter((version) => !isGone(version, now))
   const values = live.map(({ value }) => decodeValue(value as Uint8Array))
-  return { mode, values, revision: mode === 'cp' ? 0 : undefined }
+  if (record?.kind !== 'dotted') return { mode, values, revision: mode === 'cp' ? 0 : undefined }
+  const dots = record.siblings.filter((one) => live.includes(one)).map(({ actor, counter }) => ({ actor, counter }))
+  return { mode, values, revision: undefined, causality: { context: record.context, dots } }
 }

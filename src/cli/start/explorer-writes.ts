@@ -1,71 +1,98 @@
 /** The latest writes of the explorer and their outcome in each keyspace, for the history on the page. */
+import type { Copy } from '../../api/node/local-copy.ts'
+import { covers, hasDot, type CausalContext } from '../../core/model/records/causal-context.ts'
 import type { WriteOutcome, WriteView } from '../../http/dashboard/cluster-view.ts'
 import type { BothAnswers, Question, SideAnswer } from './explorer-calls.ts'
 
 /** Enough for the page, which shows the last ones. */
 const WRITES_MAX = 12
 
-interface KeptWrite {
+/** An acknowledged write of the AP keyspace together with all that it has seen, and the same as a version vector. */
+export interface Version {
+  readonly context: CausalContext
+  readonly vector: string | undefined
+}
+
+interface Made extends Pick<WriteView, 'via' | 'sides'> {
+  /** As `Links.period`, when the call began. */
+  readonly period: number
+  readonly version: Version | undefined
+}
+
+interface KeptWrite extends Pick<Made, 'period' | 'version'> {
   readonly key: string
-  view: WriteView
-  /** The only replica that has the write in the AP keyspace, until another one is seen with it. */
-  onlyOn: string | undefined
+  readonly view: Omit<WriteView, 'holders' | 'isOfNow' | 'loss'>
+  readonly holders: Set<string>
+  /** Set when a disk is destroyed that may have had its only copy. `unasked` are the replicas that have not answered since. */
+  doubt?: { readonly loss: NonNullable<WriteView['loss']>; readonly unasked: Set<string> }
 }
 
 export class Writes {
   #kept: KeptWrite[] = []
   #count = 0
 
-  /** Records a call if it was a write. `sides` are those of the partition when it began. */
-  add(
-    question: Question,
-    about: { readonly via: string; readonly sides: WriteView['sides'] },
-    both: BothAnswers,
-  ): void {
+  /** Records a call if it was a write. */
+  add(question: Question, { via, sides, period, version }: Made, both: BothAnswers): void {
     const { kind, key } = question
     if (kind === 'read') return
     const value = kind === 'merge' ? both.ap.merged : question.value
-    const view: WriteView = {
+    const view = {
       number: ++this.#count,
       at: new Date().toISOString(),
       kind,
-      ...about,
+      via,
+      sides,
       ...(value !== undefined && { value }),
-      ap: outcomeOf(about.via, both.ap),
-      ...(kind !== 'merge' && { cp: outcomeOf(about.via, both.cp) }),
+      ap: outcomeOf(via, both.ap),
+      ...(kind !== 'merge' && { cp: outcomeOf(via, both.cp) }),
     }
-    this.#kept = [...this.#kept.slice(1 - WRITES_MAX), { key, view, onlyOn: onlyHolderOf(view, both.ap) }]
+    this.#kept = [...this.#kept.slice(1 - WRITES_MAX), { key, view, period, version, holders: new Set() }]
   }
 
-  /** The keys with writes that may be on this replica alone. */
-  keysOnlyOn(id: string): readonly string[] {
-    return [...new Set(this.#kept.filter(({ onlyOn }) => onlyOn === id).map(({ key }) => key))]
+  /** A replica has answered with its copy of a key in the AP keyspace. It holds each write that the copy includes, also a replaced one. */
+  saw({ id, key }: Readonly<Record<'id' | 'key', string>>, { causality }: Copy): void {
+    for (const { version, holders, doubt } of this.#on(key)) {
+      doubt?.unasked.delete(id)
+      if (causality !== undefined && version !== undefined && covers(causality.context, version.context))
+        holders.add(id)
+      else holders.delete(id)
+    }
   }
 
-  /** A replica holds these values of a key in the AP keyspace. */
-  saw({ id, key }: Readonly<Record<'id' | 'key', string>>, values: readonly unknown[]): void {
+  /** The disk of a replica is destroyed. A write is lost once all others have said that they lack it. */
+  lose(id: string, others: readonly string[]): void {
     for (const write of this.#kept) {
-      if (write.key !== key || write.onlyOn === id || !values.includes(write.view.value)) continue
-      const { loss: _, ...view } = write.view
-      Object.assign(write, { view, onlyOn: undefined })
+      const afterWrite = this.#on(write.key).at(-1)?.view.number ?? 0
+      if (write.version !== undefined && lossOf(write) === undefined)
+        write.doubt = { loss: { id, afterWrite }, unasked: new Set(others) }
+      write.holders.delete(id)
     }
   }
 
-  /** The disk of a replica is destroyed, with the writes that only it had. */
-  lose(id: string): void {
-    for (const write of this.#kept) {
-      if (write.onlyOn !== id || write.view.loss !== undefined) continue
-      write.view = { ...write.view, loss: { id, afterWrite: (this.of(write.key).at(-1) as WriteView).number } }
-    }
+  /** The first write that includes a dot is the one that has made it. */
+  vectorsOf(key: string, copy: Copy | undefined): readonly (string | undefined)[] {
+    const versions = this.#on(key).flatMap(({ version }) => version ?? [])
+    return (copy?.causality?.dots ?? []).map((dot) => versions.find(({ context }) => hasDot(context, dot))?.vector)
   }
 
-  of(key: string): readonly WriteView[] {
-    return this.#kept.flatMap((each) => (each.key === key ? [each.view] : []))
+  of(key: string, presentPeriod: number): readonly WriteView[] {
+    return this.#on(key).map((write) => {
+      const [{ view, holders, period }, loss] = [write, lossOf(write)]
+      return { ...view, holders: [...holders].toSorted(), isOfNow: period === presentPeriod, ...(loss && { loss }) }
+    })
   }
 
   clear(): void {
     this.#kept = []
   }
+
+  #on(key: string): readonly KeptWrite[] {
+    return this.#kept.filter((write) => write.key === key)
+  }
+}
+
+function lossOf({ doubt, holders }: KeptWrite): WriteView['loss'] {
+  return doubt?.unasked.size === 0 && holders.size === 0 ? doubt.loss : undefined
 }
 
 /** The parts of a receipt, or of an error, that say which replicas took part. */
@@ -78,15 +105,6 @@ interface ResponseBody {
     readonly reached: number
     readonly replicas: Readonly<Record<string, { readonly state: string }>>
   }
-}
-
-/** A write at the level `one` also goes to the other replicas on its side of a cut, although it does not wait for them. */
-function onlyHolderOf({ via, sides, ap }: WriteView, { answer }: SideAnswer): string | undefined {
-  if (!ap.ok || ap.reached > 1) return undefined
-  const side = sides.find((ids) => ids.includes(via)) ?? []
-  const replicas = Object.keys((answer as ResponseBody).receipt?.replicas ?? {})
-  const holders = replicas.filter((id) => id === via || (ap.sentTo.includes(id) && side.includes(id)))
-  return holders.length === 1 ? holders[0] : undefined
 }
 
 function outcomeOf(via: string, { ok, status, answer }: SideAnswer): WriteOutcome {

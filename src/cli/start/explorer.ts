@@ -9,6 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { QuorateError } from '../../core/base/errors.ts'
 import { groupName } from '../../core/model/leases/group.ts'
 import type { Copy } from '../../api/node/local-copy.ts'
+import { parseContextToken } from '../../api/keyspaces/context-token.ts'
 import { FenceGate, MemoryFences } from '../../api/leadership/fence-gate.ts'
 import { ClusterWatch, httpSource, type ReportSource } from '../../http/dashboard/cluster-watch.ts'
 import type { ClusterView, PlayView, ReplicaView, ResourceView } from '../../http/dashboard/cluster-view.ts'
@@ -18,7 +19,7 @@ import { adviceOnPlay } from './explorer-advice.ts'
 import { askBoth, type BothAnswers, type Question, type SideAnswer } from './explorer-calls.ts'
 import { actionsOf, type Stage } from './explorer-actions.ts'
 import { Story } from './explorer-story.ts'
-import { Writes } from './explorer-writes.ts'
+import { Writes, type Version } from './explorer-writes.ts'
 import { QuorumStory, type Clients } from './quorum-story.ts'
 import type { ReplicaEvent } from './replica-process.ts'
 import type { Supervisor } from './supervisor.ts'
@@ -50,8 +51,8 @@ const STEADY_CALL_MS = 1_500
 export interface MemberChanges {
   readonly add: () => Promise<object>
   readonly remove: (id: string) => Promise<object>
-  /** Awaits `beforeLoss` once it is certain that the replica's data will be deleted. */
-  readonly replace: (id: string, beforeLoss: () => Promise<void>) => Promise<object>
+  /** Calls `beforeLoss` once it is certain that the replica's data will be deleted. */
+  readonly replace: (id: string, beforeLoss: () => void) => Promise<object>
 }
 
 export class Explorer implements Stage {
@@ -73,7 +74,8 @@ export class Explorer implements Stage {
   readonly #visits: ResourceView['visits'][number][] = []
   /** The highest generation in which each replica led. */
   readonly #tokens = new Map<string, number>()
-  readonly #copies = new Map<string, NonNullable<ReplicaView['copies']>>()
+  /** What each replica has last answered, and for which key. */
+  readonly #copies = new Map<string, NonNullable<ReplicaView['copies']> & { readonly key: string }>()
   #steadyVia: string | undefined
   #isClosed = false
 
@@ -138,16 +140,11 @@ export class Explorer implements Stage {
     return replaced
   }
 
-  /** Marks the writes that no other replica has as lost. */
-  async #noteLoss(lost: string): Promise<void> {
-    const others = Object.entries(this.supervisor.status).filter(([id]) => id !== lost)
-    const signal = AbortSignal.timeout(STEADY_CALL_MS)
-    for (const key of this.#writes.keysOnlyOn(lost))
-      for (const [id, { http }] of others) {
-        const copy = await copyAt(http, this.#names.keyspaces.ap, key, signal)
-        this.#writes.saw({ id, key }, copy?.values ?? [])
-      }
-    this.#writes.lose(lost)
+  #noteLoss(lost: string): void {
+    this.#writes.lose(
+      lost,
+      Object.keys(this.supervisor.status).filter((id) => id !== lost),
+    )
     this.#copies.delete(lost)
   }
 
@@ -190,13 +187,19 @@ export class Explorer implements Stage {
 
   async ask(via: string, question: Question): Promise<BothAnswers> {
     const { kind, key, value, level } = question
-    const { sides } = this.supervisor.links
+    const { sides, period } = this.supervisor.links
     const both = await askBoth(this.httpOf(via), this.#names.keyspaces, question)
-    this.#writes.add(question, { via, sides }, both)
+    this.#writes.add(question, { via, sides, period, version: this.#versionOf(question, both.ap) }, both)
     const codeOf = ({ ok, answer }: SideAnswer): string => (ok ? 'ok' : String(answer['code']))
     const what = { call: kind, key, ...(value !== undefined && { value }), level }
     this.emit({ kind: 'called', replica: via, ...what, ap: codeOf(both.ap), cp: codeOf(both.cp) })
     return both
+  }
+
+  #versionOf({ kind, key }: Question, { ok, answer }: SideAnswer): Version | undefined {
+    if (kind === 'read' || !ok) return undefined
+    const context = parseContextToken(answer['context'], { keyspace: this.#names.keyspaces.ap, key })
+    return { context, vector: this.#clients.observer.vectorOf(context) }
   }
 
   /** Uses the resource with the last token of a replica. Throws `QUORATE_FENCED`, or `QUORATE_NOT_LEADER` if it never led. */
@@ -261,14 +264,14 @@ export class Explorer implements Stage {
   #more(id: string, isSilent: boolean): Partial<ReplicaView> {
     const { isAdded, status } = this.supervisor.process(id)
     const { state, pid } = status
-    const copies = this.#copies.get(id)
+    const { key, ap, cp } = this.#copies.get(id) ?? {}
     const token = this.#tokens.get(id)
     const shown = state === 'running' && isSilent ? 'silent' : state
     return {
       state: shown,
       pid,
       ...(isAdded && { isAdded }),
-      ...(copies && { copies }),
+      ...(key === this.key && { copies: { ap, cp }, vectors: this.#writes.vectorsOf(key, ap) }),
       ...(token !== undefined && { token }),
     }
   }
@@ -283,8 +286,8 @@ export class Explorer implements Stage {
           copyAt(http, keyspaces.ap, key, signal),
           copyAt(http, keyspaces.cp, key, signal),
         ])
-        if (ap !== undefined || cp !== undefined) this.#copies.set(id, { ap, cp })
-        this.#writes.saw({ id, key }, ap?.values ?? [])
+        if (ap !== undefined || cp !== undefined) this.#copies.set(id, { key, ap, cp })
+        if (ap !== undefined) this.#writes.saw({ id, key }, ap)
       }),
     )
   }
@@ -304,7 +307,7 @@ export class Explorer implements Stage {
       group: this.#names.group,
       links: this.supervisor.links.status,
       sides: this.supervisor.links.sides,
-      writes: this.#writes.of(this.key),
+      writes: this.#writes.of(this.key, this.supervisor.links.period),
       story: this.story.view,
       quorumStory: this.quorumStory.view,
       resource: { highest: this.#gate.highest(RESOURCE), visits: this.#visits },

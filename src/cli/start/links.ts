@@ -18,6 +18,7 @@ export interface LinkStatus extends Condition {
 }
 
 export class Links {
+  #period = { sides: '', number: 0 }
   #ends: LinkEnd[] = []
   readonly #ways = new Map<string, Way>()
   readonly #proxies = new Map<string, TcpProxy>()
@@ -110,6 +111,7 @@ export class Links {
   /** Sets one direction. Throws `QUORATE_INVALID_OPTION` for an unknown link. */
   set(from: string, to: string, condition: Condition): void {
     this.#way(from, to).condition = condition
+    this.#noteSides()
   }
 
   /** Cuts all links between different sides. Unlisted replicas form one more side. */
@@ -119,10 +121,23 @@ export class Links {
       const isCut = sideOf(way.from) !== sideOf(way.to)
       way.condition = { ...way.condition, isCut }
     }
+    this.#noteSides()
   }
 
   heal(): void {
     for (const way of this.#ways.values()) way.condition = OPEN
+    this.#noteSides()
+  }
+
+  /** Rises whenever the sides change, so that two cuts of the same shape differ. */
+  get period(): number {
+    this.#noteSides()
+    return this.#period.number
+  }
+
+  #noteSides(): void {
+    const sides = JSON.stringify(this.sides)
+    if (sides !== this.#period.sides) this.#period = { sides, number: this.#period.number + 1 }
   }
 
   close(): void {

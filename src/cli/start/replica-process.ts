@@ -94,6 +94,17 @@ export class ReplicaProcess {
     })
   }
 
+  /** Starts the process, and restarts it also if it cannot serve yet. Resolves once the first attempt has served or ended. */
+  keepStarting(): Promise<void> {
+    return new Promise((resolve) => {
+      const ended = (why: string): void => {
+        this.#again(why)
+        resolve()
+      }
+      this.#spawn({ ready: resolve, ended })
+    })
+  }
+
   /** Stops the process for good, and waits for its exit. */
   async stop(): Promise<void> {
     const wasPaused = this.#state === 'paused'

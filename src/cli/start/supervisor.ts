@@ -48,12 +48,12 @@ export class Supervisor {
     }
   }
 
-  /** Kills a replica's process as a lost machine would, and starts its replacement. */
+  /** Kills a replica's process as a lost machine would, and starts its replacement, again and again until it can join. */
   async replace(replica: PlannedReplica): Promise<void> {
     await this.process(replica.id).lose()
     const next = this.#make(replica)
     this.#processes.set(replica.id, next)
-    await next.start()
+    await next.keepStarting()
   }
 
   /** Stops a replica that the members have removed. */

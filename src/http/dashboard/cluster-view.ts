@@ -16,6 +16,8 @@ export interface ReplicaView {
   readonly reportAgeMs: number
   /** Its copies of the explorer's key. */
   readonly copies?: { readonly ap: Copy | undefined; readonly cp: Copy | undefined }
+  /** The version vector of each value of its AP copy, where the explorer has made that write. */
+  readonly vectors?: readonly (string | undefined)[]
   /** The highest generation in which it led. */
   readonly token?: number | undefined
   /** Whether it was added while the cluster ran. */
@@ -67,7 +69,11 @@ export interface WriteView {
   readonly value?: string
   /** The sides of the partition at that time. */
   readonly sides: readonly (readonly string[])[]
+  /** Whether the sides have stayed the same since. */
+  readonly isOfNow: boolean
   readonly ap: WriteOutcome
+  /** The replicas whose copies in the AP keyspace included the write when they were last asked. */
+  readonly holders: readonly string[]
   /** Set if the only copy in the AP keyspace was destroyed: its replica, and the number of the key's latest write at that time. */
   readonly loss?: { readonly id: string; readonly afterWrite: number }
   /** Omitted for a merge: a CP keyspace has no siblings. */

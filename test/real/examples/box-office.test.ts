@@ -36,7 +36,7 @@ async function buy(customer: FrameLocator, seat: string): Promise<void> {
 
 test('its tests: pass', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [...TSX, 'shop.test.mts'], { cwd: FOLDER })
-  expect(stdout).toContain('pass 2')
+  expect(stdout).toContain('pass 3')
 })
 
 test('a request that comes while it starts: is answered once the three processes are there', async () => {
@@ -85,5 +85,34 @@ test.for([1280, 390])(
     await page.getByLabel('AP').check()
     await alice.getByText('1A was sold twice').waitFor()
     await alice.getByRole('button', { name: '1A Bob' }).waitFor()
+  },
+)
+
+test(
+  'a double click, a reload, a second tab and a refund: each shows what has happened',
+  needs('Chromium'),
+  async () => {
+    const browser = await chromium.launch({ executablePath: chromiumPath ?? '', args: ARGS })
+    onTestFinished(() => browser.close())
+    const [url, page, second] = await Promise.all([started(), browser.newPage(), browser.newPage()])
+    await Promise.all([page.goto(url), second.goto(url)])
+    const [alice, bob] = [page.frameLocator('[title=Alice]'), page.frameLocator('[title=Bob]')]
+    await bob.getByRole('button', { name: '2A free' }).click()
+    await bob.getByRole('button', { name: 'Buy' }).dblclick({ delay: 60 })
+    await alice.getByRole('button', { name: '2A Bob' }).waitFor()
+    await page.getByRole('button', { name: 'Cut' }).click()
+    await second.getByText('a is alone').waitFor()
+    expect(await bob.locator('#result').innerText()).toBe('You bought 2A.')
+    for (const customer of [bob, alice]) {
+      await buy(customer, '1A')
+      await customer.getByText('You bought 1A').waitFor()
+    }
+    await second.getByRole('button', { name: 'Heal' }).click()
+    await alice.getByText('1A was sold twice').waitFor()
+    expect(await alice.locator('#result').innerText()).toBe('')
+    await page.getByLabel('CP').check()
+    await page.reload()
+    await alice.getByRole('button', { name: '2A free' }).waitFor()
+    expect(await page.getByLabel('CP').isChecked()).toBe(true)
   },
 )

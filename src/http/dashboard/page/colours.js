@@ -16,6 +16,11 @@ export const SUGGESTED = ['fig', 'melon', 'kiwi', 'grape', 'olive', 'pear', 'plu
 
 /** @typedef {[number, number, number]} Rgb */
 
+/** So many of the latest values keep this distance in RGB from a new one. The history shows fewer. */
+const RECENT = 24
+const DISTANCE_MIN = 24
+const TRIES_MAX = 90
+
 /** @type {Map<string, Rgb>} */
 const known = new Map()
 
@@ -48,10 +53,22 @@ function rgbOf(text) {
   let found = known.get(text)
   if (found !== undefined) return found
   found = computed(nameOf(text))
+  // Values that look alike would pass for the same, so a later one moves on by the golden angle.
+  for (let tries = 0; tries < TRIES_MAX && !Object.hasOwn(FRUITS, text) && isTaken(found); tries++)
+    found = computed(`hsl(${35 + ((137.5 * (known.size + tries)) % 290)} 55% ${32 + 14 * (tries % 3)}%)`)
   // Values come from users, so the cache needs a bound.
   if (known.size > 500) known.clear()
   known.set(text, found)
   return found
+}
+
+/**
+ * Whether a fruit or a recent value has nearly this colour.
+ * @param {Rgb} colour
+ */
+function isTaken([r, g, b]) {
+  const taken = [...Object.keys(FRUITS).map(rgbOf), ...[...known.values()].slice(-RECENT)]
+  return taken.some((other) => Math.hypot(r - other[0], g - other[1], b - other[2]) < DISTANCE_MIN)
 }
 
 /** @param {string} text */

@@ -105,7 +105,7 @@ function handWords(kind, e) {
     case 'removed':
       return ['good', 'was removed: the others have taken its keys over']
     case 'replaced':
-      return ['good', 'has another process, which copies its keys']
+      return ['good', 'has another process, which copies its keys once it reaches the others']
     case 'adding':
       return ['good', 'joins the cluster, and copies its share of the keys']
     case 'process-ready':

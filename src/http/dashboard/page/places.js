@@ -19,7 +19,7 @@ const TOP = 80
 export function placesOf(ids, sides, width) {
   const isTall = width < 620
   const isMany = ids.length > 5
-  const height = isTall ? 310 + 62 * Math.max(0, ids.length - 3) + 120 * sides.length : ids.length > 3 ? 470 : 392
+  const height = isTall ? 310 + 62 * Math.max(0, ids.length - 3) + 120 * sides.length : ids.length > 3 ? 470 : 360
   const radius = isMany ? Math.max(17, Math.min(44, width / ids.length / 1.7)) : isTall ? 46 : ids.length > 3 ? 52 : 60
   const home = new Map(ids.map((id, index) => [id, onCircle(index, ids.length)]))
   const areas = areasOf(sides, home, { width, height, isTall })

@@ -1,7 +1,7 @@
 /** The appearance of replicas and links, and the meaning of a cut for each side. */
 
 /**
- * @import { ClusterState, LinkView, PlayView, ReplicaView, WriteView } from '../cluster-view.ts'
+ * @import { ClusterState, LinkView, PlayView, ReplicaView } from '../cluster-view.ts'
  * @typedef {Pick<ReplicaView, 'id' | 'report' | 'copies'> & { state: ReplicaView['state'] | 'unasked' }} ReplicaLook
  * @typedef {{ look: 'open' | 'cut' | 'slow' | 'gone', delayMs: number }} WayLook
  */
@@ -115,16 +115,7 @@ export function reachOf(id, play, replicas) {
  */
 export function lastWriteOf(id, play) {
   const write = play?.writes.findLast(({ via }) => via === id)
-  return write !== undefined && isOfNow(write, play) ? write : undefined
-}
-
-/**
- * Whether the network was divided at a write as it is now.
- * @param {WriteView} write
- * @param {PlayView | undefined} play
- */
-export function isOfNow({ sides }, play) {
-  return JSON.stringify(sides) === JSON.stringify(play?.sides)
+  return write?.isOfNow === true ? write : undefined
 }
 
 /**

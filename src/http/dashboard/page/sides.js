@@ -7,15 +7,21 @@ import { byId, chip, el, msText, show } from './dom.js'
  * @typedef {{ kind: string, via: string, key: string, value?: string | undefined }} Asked
  */
 
-/** @typedef {{ id: string, isHere: boolean, values: readonly unknown[], revision: number | undefined }} CopyRow */
+/** @typedef {{ id: string, isHere: boolean, values: readonly unknown[], vectors: readonly (string | undefined)[], revision: number | undefined }} CopyRow */
 
 /** @param {ClusterState} state */
 export function showCopies({ replicas, play }) {
   if (play === undefined) return
   for (const side of /** @type {const} */ (['ap', 'cp'])) {
-    const rows = replicas.map(({ id, state, copies }) => {
+    const rows = replicas.map(({ id, state, copies, vectors = [] }) => {
       const copy = copies?.[side]
-      return { id, isHere: state === 'running', values: copy?.values ?? [], revision: copy?.revision }
+      return {
+        id,
+        isHere: state === 'running',
+        values: copy?.values ?? [],
+        vectors: side === 'ap' ? vectors : [],
+        revision: copy?.revision,
+      }
     })
     show(byId(`${side}-copies`), [play.key, rows], () => [copiesTable(play.key, rows)])
   }
@@ -33,17 +39,28 @@ function copiesTable(key, rows) {
     el(
       'tbody',
       {},
-      ...rows.map(({ id, isHere, values, revision }) =>
+      ...rows.map(({ id, isHere, values, vectors, revision }) =>
         el(
           'tr',
           { class: isHere ? '' : 'away' },
           el('th', { scope: 'row' }, id),
-          el('td', {}, ...(values.length === 0 ? [el('span', { class: 'none' }, '–')] : values.map(chip))),
+          el(
+            'td',
+            {},
+            ...(values.length === 0
+              ? [el('span', { class: 'none' }, '–')]
+              : values.flatMap((value, at) => [chip(value), vectorOf(vectors[at])])),
+          ),
           el('td', { class: 'revision' }, revision === undefined || revision === 0 ? '' : `rev ${revision}`),
         ),
       ),
     ),
   )
+}
+
+/** @param {string | undefined} vector */
+function vectorOf(vector) {
+  return typeof vector === 'string' && el('code', { class: 'small vector', title: 'version vector' }, `${vector} `)
 }
 
 /**

@@ -1,6 +1,6 @@
 /** A summary of each keyspace's state, in a sentence or two. */
 import { byId, el, show } from './dom.js'
-import { isOfNow, isRunning, lastWriteOf, reachOf } from './reach.js'
+import { isRunning, lastWriteOf, reachOf } from './reach.js'
 import { textsOf } from './values.js'
 
 /** @import { ClusterState, PlayView, ReplicaView, WriteView } from '../cluster-view.ts' */
@@ -36,17 +36,21 @@ function lossWords(play) {
 
 /** @param {ClusterState} state */
 function apWords({ replicas, play }) {
-  const held = replicas.map(({ copies }) => textsOf(copies?.ap))
+  const running = replicas.filter(isRunning)
+  const away = replicas.filter((replica) => !isRunning(replica)).map(({ id }) => id)
+  const held = running.map(({ copies }) => textsOf(copies?.ap))
   const sets = new Set(held.map((texts) => JSON.stringify(texts.toSorted())))
   const first = held[0] ?? []
   const isCut = (play?.sides.length ?? 1) > 1
   const plain = (/** @type {string} */ words) => ({ words, isMergeable: false })
+  const every = away.length === 0 ? 'Every replica' : 'Every running replica'
+  if (running.length === 0) return plain('No replica is running, so AP is unavailable too.')
   if (held.every((texts) => texts.length === 0)) {
     return plain('Every replica accepts writes, also one that is cut off. Concurrent writes are all kept.')
   }
   if (sets.size > 1) {
     if (!isCut) return plain('The replicas hold different values, and are exchanging them.')
-    const sides = new Set(play?.writes.flatMap((write) => sideOfWrite(play, write))).size
+    const sides = new Set(play?.writes.flatMap((write) => onlySideWith(write, play))).size
     if (sides === 0) return plain('The replicas hold different values, and exchange them once the network heals.')
     return plain(
       sides > 1
@@ -55,24 +59,36 @@ function apWords({ replicas, play }) {
     )
   }
   if (first.length > 1) {
-    const words = `Every replica holds ${listOf(first)}, as siblings, until a write merges them.`
+    const words = `${every} holds ${siblingsOf(running[0])}, as siblings, until a write merges them.`
     return { words, isMergeable: true }
   }
-  return plain(`Every replica holds ${listOf(first)}.${isCut ? ' Each side can still write.' : ''}`)
+  return plain(`${every} holds ${listOf(first)}.${isCut ? ' Each side can still write.' : ''}`)
 }
 
 /**
- * The side of the present cut on which a write was accepted; nothing if that was before it.
- * @param {PlayView} play
+ * The side whose replicas have said that they hold a write, if no other has it.
  * @param {WriteView} write
+ * @param {PlayView} play
  */
-function sideOfWrite(play, write) {
-  if (!write.ap.ok || write.loss !== undefined || !isOfNow(write, play)) return []
-  return [play.sides.findIndex((side) => side.includes(write.via))]
+function onlySideWith({ holders }, { sides }) {
+  const holding = sides.filter((side) => side.some((id) => holders.includes(id)))
+  return holding.length === 1 ? [holding.join()] : []
+}
+
+/**
+ * The values of a replica, each with its version vector.
+ * @param {ReplicaView | undefined} replica
+ */
+function siblingsOf(replica) {
+  const vectors = replica?.vectors ?? []
+  return textsOf(replica?.copies?.ap)
+    .map((text, at) => `“${text}”${vectors[at] ? ` (version ${vectors[at]})` : ''}`)
+    .join(' and ')
 }
 
 /** @param {ClusterState} state */
 function cpWords({ replicas, play }) {
+  if (!replicas.some(isRunning)) return 'No replica is running, so CP is unavailable.'
   const newest = replicas.toSorted((a, b) => revisionOf(b) - revisionOf(a))[0]
   if (newest === undefined || revisionOf(newest) === 0) {
     return 'Only replicas that reach a majority accept writes. There is never more than one valid value.'
@@ -80,7 +96,8 @@ function cpWords({ replicas, play }) {
   const value = listOf(textsOf(newest.copies?.cp))
   const apart = replicas.filter((replica) => isRunning(replica) && !reachOf(replica.id, play, replicas).isEnough)
   const ids = apart.map(({ id }) => id)
-  if (ids.length === replicas.length) return 'No replica reaches a majority, so CP refuses all reads and writes.'
+  if (ids.length === replicas.filter(isRunning).length)
+    return 'No replica reaches a majority, so CP refuses all reads and writes.'
   if (ids.length > 0) {
     const last = ids.map((id) => lastWriteOf(id, play)).find((write) => write?.cp?.ok === false)
     const refused = last === undefined ? '' : `CP refused “${last.value}”: `
