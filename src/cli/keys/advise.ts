@@ -25,6 +25,7 @@ for a time with too few calls, or at which calls would have failed.
 A recommended setting that survives less than the current one says so.
 
 The command only watches: it writes no key and changes no setting. It sees the calls of the members, and not those of clients.
+It leaves out scans and watchers.
 A client with restricted rights has to be allowed to read every key of the map.
 ${CLIENT_NOTES}`,
   examples: ['quorate advise carts', 'quorate advise carts --discover shop:7101 --duration 300 --json'],
@@ -51,7 +52,7 @@ export function adviceText(advice: Advice): string {
   const notes = advice.notes.map(({ message }) => message)
   if (advice.mode === 'cp') return notes.join('\n')
   const calls = `${counted(reads, 'read', 'reads')} and ${counted(writes, 'write', 'writes')}`
-  const head = `${keyspace}: ${calls} in ${durationMs / 1_000} s, from ${counted(processes.length, 'process', 'processes')}`
+  const head = `${keyspace}: ${calls} in ${durationMs / 1_000} s, from ${counted(processes.length, 'process', 'processes')}, without scans and watchers`
   const titles = ['setting', 'read p50 / p99', 'write p50 / p99', 'stale reads', 'survives: reads, writes']
   const { zones = [] } = advice
   const rows = settings.map((setting) => rowOf(setting, zones))

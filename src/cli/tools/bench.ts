@@ -27,6 +27,7 @@ export const benchCommand: Command = {
 (replica processes on this machine) run by default. headline prints README's two tables within seconds, also for your own
 --round-trips and --read-percent, and prediction compares predicted freshness with measured freshness.
 If you give any of the flags from --n to --duration above, only the part answer runs, with every combination of the values.
+It compares settings over the three regions of the headline, unless --round-trips, --profiles or --profile-file name another network.
 Add --only real to run those combinations on real processes.
 --discover, --replica or --port measure a running cluster instead, from clients, in keyspaces that the command creates and drops.
 Environment variables alone never select a running cluster. If the cluster has a secret, set QUORATE_SECRET.
@@ -37,6 +38,7 @@ or if a run could not be completed.`,
     'quorate bench --only headline',
     'quorate bench --only headline --round-trips 12,70,75 --read-percent 90',
     'quorate bench --n 3 --r 1,2,3 --w 1,2,3',
+    'quorate bench --r 1,2 --w 1,2 --round-trips 20,81,89',
     'quorate bench --r 1,2 --w 1,2 --caller node,client',
     "quorate bench --write '2 of (a, b, c) or 1 of (d, e)'",
     'quorate bench --discover shop:7101 --r 1,2 --w 2 --rate 500',

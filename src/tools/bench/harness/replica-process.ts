@@ -69,6 +69,7 @@ async function answer(question: ReplicaQuestion): Promise<unknown> {
     }
     case 'open-station':
     case 'call':
+    case 'visit':
     case 'finish-station':
       station ??= new StationHost(node as Node)
       return station.answer(question)

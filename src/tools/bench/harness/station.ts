@@ -23,10 +23,17 @@ export interface Opening {
 /** Opens the keyspace, so that no measured call has to. */
 export type Station = (opening: Opening, log: Log) => Promise<OpenStation>
 
+interface Visit {
+  readonly key: string
+  readonly value?: string
+}
+
 export interface OpenStation {
   /** Whether its reads are strict. */
   readonly isStrict: boolean
   readonly newCaller: () => Pick<Caller, 'make'>
+  /** Sets the key, or without a value reads it. The log does not get this call. */
+  readonly visit: (call: Visit) => Promise<string | undefined>
   /** Completes the log, after the last call. */
   readonly finish: () => Promise<void>
 }
@@ -56,6 +63,8 @@ export function localStation(store: Store): Station {
           isLww: options['conflicts'] === 'lww',
           valueBytes,
         }),
+      visit: ({ key, value }) =>
+        value === undefined ? handles.map.get(key) : handles.map.set(key, value).then(() => undefined),
       finish: async () => void (log.counts.readRepairs += repairs() - repairsBefore),
     }
   }
@@ -64,6 +73,7 @@ export function localStation(store: Store): Station {
 export type StationQuestion =
   | { readonly kind: 'open-station'; readonly opening: Opening; readonly firstProcess: number }
   | { readonly kind: 'call'; readonly caller: number; readonly step: Step; readonly dueNs: number | undefined }
+  | ({ readonly kind: 'visit' } & Visit)
   | { readonly kind: 'finish-station' }
 
 /** The replica process makes and times each call itself, so the way of the question is no part of the latency. */
@@ -84,6 +94,7 @@ export function remoteStation(ask: (question: StationQuestion) => Promise<unknow
           },
         }
       },
+      visit: (call) => ask({ kind: 'visit', ...call }) as Promise<string | undefined>,
       finish: async () => log.add((await ask({ kind: 'finish-station' })) as Log, aheadNs),
     }
   }
@@ -105,7 +116,7 @@ export class StationHost {
     this.#store = store
   }
 
-  async answer(question: StationQuestion): Promise<Opened | CallSeen | Log> {
+  async answer(question: StationQuestion): Promise<Opened | CallSeen | Log | string | undefined> {
     if (question.kind === 'open-station') {
       this.#log = new Log(question.firstProcess)
       this.#callers = []
@@ -115,6 +126,7 @@ export class StationHost {
     const station = this.#station as OpenStation
     if (question.kind === 'call')
       return (this.#callers[question.caller] ??= station.newCaller()).make(question.step, question.dueNs)
+    if (question.kind === 'visit') return station.visit(question)
     await station.finish()
     return this.#log
   }

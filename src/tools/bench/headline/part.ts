@@ -1,20 +1,13 @@
 /** The headline of the benchmark: a table and a picture of what six settings cost and give, and the table of home-region.ts. */
 import type { MapOptions } from '../../../api/maps/map.ts'
 import { withWorlds, type RunWorld } from '../../virtual/world.ts'
+import { PAUSE_MS_MAX } from '../matrix/follow-ups.ts'
+import { ATLANTIC, profileOf } from '../matrix/profiles.ts'
 import type { Bars } from '../report/bars.ts'
 import type { Part, Section } from '../report/section.ts'
 import { failuresIn, msBar, msText, servedText, timesText, unfinishedIn } from './cells.ts'
 import { homeSection, homeSettings, homeTrial, type HomeResult } from './home-region.ts'
-import {
-  ATLANTIC,
-  PAUSE_MS_MAX,
-  profileOf,
-  servedDespite,
-  visitsOf,
-  type Plan,
-  type Served,
-  type Visits,
-} from './trial.ts'
+import { servedDespite, visitsOf, type Plan, type Served, type Visits } from './trial.ts'
 
 const SETTINGS: Readonly<Record<string, MapOptions<number>>> = {
   'R = 1, W = 1': { r: 1, w: 1 },

@@ -10,10 +10,10 @@ import { nowNs } from '../harness/caller.ts'
 import { LatencyRecorder, type Latencies } from '../harness/latency-recorder.ts'
 import { TIMING } from '../harness/station.ts'
 import { openLab, type Lab } from '../matrix/lab.ts'
-import type { Profile } from '../matrix/profiles.ts'
+import { PAUSE_MS_MAX } from '../matrix/follow-ups.ts'
+import { profileOf, type RoundTrips } from '../matrix/profiles.ts'
 import { SITUATIONS, type Situation } from '../matrix/situations.ts'
 
-export const PAUSE_MS_MAX = 50
 const VISITORS = 30
 const REQUESTS_OF_VISITOR = 40
 export const REQUESTS: number = VISITORS * REQUESTS_OF_VISITOR
@@ -21,29 +21,6 @@ export const REQUESTS: number = VISITORS * REQUESTS_OF_VISITOR
 const NOTICED_MS = 4 * TIMING.heartbeatMs
 /** So many keys are tried after a fault, since not all have the same replicas. */
 const TRIED_KEYS = 12
-
-/** In milliseconds: between Dublin and Frankfurt, and from each of them to Virginia. */
-export type RoundTrips = readonly [number, number, number]
-
-/** Those between three regions of AWS. docs/reference/benchmarks.md names their source. */
-export const ATLANTIC: RoundTrips = [20, 81, 89]
-
-export function profileOf([near, fromDublin, fromFrankfurt]: RoundTrips): Profile {
-  return {
-    name: 'atlantic',
-    title: 'Dublin, Frankfurt and Virginia',
-    about: `round trips of ${near}, ${fromDublin} and ${fromFrankfurt} ms`,
-    zones: ['dublin', 'frankfurt', 'virginia'],
-    nearMs: 0.25,
-    farMs: 0,
-    farMsBetween: {
-      'dublin frankfurt': near / 2,
-      'dublin virginia': fromDublin / 2,
-      'frankfurt virginia': fromFrankfurt / 2,
-    },
-    flushMs: 0.5,
-  }
-}
 
 export interface Plan {
   readonly options: MapOptions<number>

@@ -7,7 +7,7 @@ import type { Level } from '../../../core/model/quorum/level.ts'
 import { dualText, isExpression } from '../../../core/model/quorum/quorum-text.ts'
 import { lowest } from '../harness/intervals.ts'
 import { span, type Row, type Section } from '../report/section.ts'
-import { failedOf, lostOf, shareText, shortSpan } from './figures.ts'
+import { failedOf, lostOf, shareText, shortSpan, staleAfterWriteOf } from './figures.ts'
 import { optionsText } from './settings.ts'
 import type { CellResult } from './tally.ts'
 
@@ -18,6 +18,29 @@ export function fastestOf(results: readonly CellResult[]): CellResult[] {
   return lowest(available, ({ meanIntervalUs }) => meanIntervalUs).toSorted((a, b) => a.meanUs - b.meanUs)
 }
 
+function isSafe({ alwaysFresh, survives }: CellResult): boolean {
+  return alwaysFresh && Math.min(survives.read, survives.write) > 0
+}
+
+/** What a table says, in a few sentences. */
+export function conclusionOf(results: readonly CellResult[]): string[] {
+  const [safe] = fastestOf(results.filter(isSafe))
+  const shareIn = ({ staleFollowUps, followUps }: CellResult): number => staleFollowUps / Math.max(1, followUps)
+  const [stalest] = results.filter(({ alwaysFresh }) => !alwaysFresh).toSorted((a, b) => shareIn(b) - shareIn(a))
+  const sentences = [
+    safe === undefined
+      ? 'None of these settings is always fresh and survives a failure.'
+      : `For reads that are always fresh, and calls that survive a failure, choose ${safe.setting}. Its mean call takes ${shortSpan(safe.meanUs)}.`,
+  ]
+  if (stalest === undefined) return sentences
+  const seen =
+    stalest.staleFollowUps === 0 ? '' : `, as ${shareText(staleAfterWriteOf(stalest))} of those after a write were`
+  return [
+    ...sentences,
+    `With ${stalest.setting}, the mean call takes ${shortSpan(stalest.meanUs)}, and reads can be stale${seen}.`,
+  ]
+}
+
 /** The fastest settings that are always fresh and survive a failure, and the fastest of all. */
 export function adviceSections(
   { title, results }: { readonly title: string; readonly results: readonly CellResult[] },
@@ -25,9 +48,7 @@ export function adviceSections(
 ): Section[] {
   const fastest = fastestOf(results)
   if (fastest.length === 0) return []
-  const safe = fastestOf(
-    results.filter(({ alwaysFresh, survives }) => alwaysFresh && Math.min(survives.read, survives.write) > 0),
-  )
+  const safe = fastestOf(results.filter(isSafe))
   const hasTie = safe.length > 1 || fastest.length > 1
   const chosen = [...new Set([...safe, ...fastest])]
   return [
@@ -105,8 +126,10 @@ export function pricesOf(result: CellResult): string {
   const { options, alwaysFresh, survives, staleReads, readsChecked, behindMaxMs, failedCalls } = result
   const lost = lostOf(result)
   const age = staleReads > 0 ? `, by up to ${span(1000 * behindMaxMs)}` : ''
+  const afterWrite = result.followUps > 0 ? `, and ${result.staleFollowUps} of ${result.followUps} after a write` : ''
   const prices = [
-    !alwaysFresh && `reads can be stale${readsChecked > 0 ? ` (${staleReads} of ${readsChecked} were${age})` : ''}`,
+    !alwaysFresh &&
+      `reads can be stale${readsChecked > 0 ? ` (${staleReads} of ${readsChecked} were in the load${age}${afterWrite})` : ''}`,
     lost.count > 0 && `${shareText(lost)} of the acknowledged writes were lost`,
     failedCalls > 0 && `${shareText(failedOf(result))} of the calls failed`,
     result.copiesMin === 1 && 'one lost disk can lose acknowledged writes',
@@ -117,7 +140,7 @@ export function pricesOf(result: CellResult): string {
     options['mode'] === 'cp' && 'a minority refuses all writes',
     options['mode'] !== 'cp' && !alwaysFresh && 'during a failure, an update can be lost',
   ]
-  return prices.filter(Boolean).join('; ')
+  return prices.filter(Boolean).join('; ') || 'only time, and the calls of a minority in a partition'
 }
 
 /** In a single zone, a level that speaks of zones is the plain one. */

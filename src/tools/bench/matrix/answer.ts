@@ -11,6 +11,7 @@ import { FIGURES_LEGEND, percentileText, rangeText, shareText, staleOf } from '.
 import { extraProfiles } from './part.ts'
 import { boundPlots } from './pictures.ts'
 import { estimateMs, playAll, type Job } from './pool.ts'
+import { ATLANTIC } from './profiles.ts'
 import type { Cell } from './run.ts'
 import { select } from './selection.ts'
 import type { AgeSlice, CellResult } from './tally.ts'
@@ -84,7 +85,12 @@ export const answer: Part = {
 
 async function jobsOf(scale: Scale): Promise<{ jobs: Job[]; leftOut: string[]; isAsked: boolean }> {
   const chosen = chosenFor(scale)
-  const extra = await extraProfiles(chosen)
+  // In one rack a write is everywhere about as soon as it is acknowledged, so all settings would look fresh.
+  const usesRegions = chosen.question !== undefined && chosen.profiles === undefined
+  const extra = await extraProfiles({
+    ...chosen,
+    roundTripsMs: chosen.roundTripsMs ?? (usesRegions ? ATLANTIC : undefined),
+  })
   const { question, settings, situations, workloads, load, profiles, callers } = chosen
   const { runs = RUNS[scale.quick ? 'quick' : 'full'] } = chosen
   const hasSettings = (question ?? settings) !== undefined

@@ -12,20 +12,25 @@ import {
   rangeText,
   shareOf,
   shortSpan,
+  staleAfterWriteOf,
   staleOf,
 } from './figures.ts'
+import { PAUSE_MS_MAX } from './follow-ups.ts'
 import type { CellResult } from './tally.ts'
 
 export const CELL_GROUPS: readonly ColumnGroup[] = [
   { title: 'read', columns: 2 },
   { title: 'write', columns: 2 },
+  { title: 'stale reads', columns: 2 },
 ]
 
-export const CELL_COLUMNS = ['setting', 'p50', 'p99', 'p50', 'p99', 'stale', 'lost', 'unanswered'] as const
+export const CELL_COLUMNS = ['setting', 'p50', 'p99', 'p50', 'p99', 'in load', 'after write', 'lost', 'failed'] as const
 
 export const CELL_LEGEND: string =
-  'Stale: reads that missed an acknowledged write, by at most the time shown. Lost: acknowledged updates that the final ' +
-  'value lacks, and sets that lost to an older one. Unanswered: calls that failed. Siblings, repairs: reads that found ' +
+  'Stale: reads that missed an acknowledged write, by at most the time shown. After write: a second workload, without faults, in which each ' +
+  `read follows a write of its key through another process within ${PAUSE_MS_MAX} ms. ` +
+  'Lost: acknowledged updates that the final ' +
+  'value lacks, and sets that lost to an older one. Siblings, repairs: reads that found ' +
   `several values, or repaired a copy. Survive: replicas that may be down for reads, and for writes. ${FIGURES_LEGEND}`
 
 export function cellRow(cell: CellResult): Row {
@@ -33,7 +38,7 @@ export function cellRow(cell: CellResult): Row {
     percentileText(some, 'p50Us'),
     percentileText(some, 'p99Us'),
   ])
-  const shares = [staleOf(cell), lostOf(cell), failedOf(cell)].map(rangeText)
+  const shares = [staleOf(cell), staleAfterWriteOf(cell), lostOf(cell), failedOf(cell)].map(rangeText)
   return { name: cell.setting, label: cell.call, cells: [...latencies, ...shares], figures: { ...cell } }
 }
 

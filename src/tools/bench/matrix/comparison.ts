@@ -3,9 +3,9 @@
  */
 import { CALLS_MAX } from '../report/options.ts'
 import type { Grid, Section } from '../report/section.ts'
-import { adviceSections, levelCaveats } from './advice.ts'
+import { adviceSections, conclusionOf, levelCaveats } from './advice.ts'
 import { CELL_COLUMNS, CELL_GROUPS, CELL_LEGEND, cellCounts, cellDetails, cellRow } from './cell-row.ts'
-import { percentileText, percentileUs, shareText, staleOf } from './figures.ts'
+import { percentileText, percentileUs, shareText, staleAfterWriteOf, staleOf } from './figures.ts'
 import { agePlots, boundPlots, distributionPlots, frontPlots, timelinePlots } from './pictures.ts'
 import type { Cell } from './run.ts'
 import { groupOf, type Group } from './selection.ts'
@@ -84,6 +84,7 @@ export function tableSection(comparison: Comparison, { part, where, leftOut = []
     groups: CELL_GROUPS,
     columns: CELL_COLUMNS,
     rows: results.map(cellRow),
+    conclusion: conclusionOf(results),
     continued: cellCounts(results),
     notes: [
       conditions,
@@ -156,6 +157,9 @@ function gridsOf({ title: group, results }: Comparison, about: string): Grid[] {
         return { value: percentileUs(some, 'p50Us') ?? NaN, text: percentileText(some, 'p50Us') }
       }),
       { value: result.staleShare, text: shareText(staleOf(result)) },
+      ...(result.followUps === 0
+        ? []
+        : [{ value: result.staleFollowUps / result.followUps, text: shareText(staleAfterWriteOf(result)) }]),
     ]
     const isStrict = !('sloppy' in others || 'maxStaleMs' in others)
     const legend = `Right of the line R + W > N${isStrict ? ': every read meets every acknowledged write' : ''}.`
@@ -165,7 +169,7 @@ function gridsOf({ title: group, results }: Comparison, about: string): Grid[] {
       about,
       legend,
       n: result.n,
-      panels: ['read, p50', 'write, p50', 'stale reads'],
+      panels: ['read, p50', 'write, p50', 'stale in the load', 'stale after a write'].slice(0, figures.length),
       cells,
     })
   }

@@ -24,6 +24,10 @@ export function staleOf({ staleReads, readsChecked, alwaysFresh }: CellResult): 
   return { count: staleReads, samples: readsChecked, isExcluded: alwaysFresh }
 }
 
+export function staleAfterWriteOf({ staleFollowUps, followUps, alwaysFresh }: CellResult): Share {
+  return { count: staleFollowUps, samples: followUps, isExcluded: alwaysFresh }
+}
+
 export function lostOf({ lostShare, overwrittenShare, acknowledged, promises }: CellResult): Share {
   const isExcluded = promises.includes('acknowledged writes kept') && promises.includes('concurrent writes kept')
   return { ...shareOf(lostShare + overwrittenShare, acknowledged), isExcluded }

@@ -9,7 +9,7 @@ import { brokenPromises, comparisonsOf, tableSection, type Comparison } from './
 import { percentileText } from './figures.ts'
 import { frontPlots } from './pictures.ts'
 import { estimateMs, playAll, type Job } from './pool.ts'
-import { profileFrom, type Profile } from './profiles.ts'
+import { profileFrom, profileOf, type Profile } from './profiles.ts'
 import type { Cell } from './run.ts'
 import { select, type Group } from './selection.ts'
 import { callOf } from './settings.ts'
@@ -44,8 +44,8 @@ async function jobsOf({ quick, seed, matrix: wanted }: Scale): Promise<{ jobs: J
   return { jobs: cells.map((cell) => ({ cell, extra, wanted, firstSeed: seed, runs: wanted.runs ?? 1 })), leftOut }
 }
 
-export async function extraProfiles({ profileFile, profileName }: MatrixOptions): Promise<Profile[]> {
-  if (profileFile === undefined) return []
+export async function extraProfiles({ profileFile, profileName, roundTripsMs }: MatrixOptions): Promise<Profile[]> {
+  if (profileFile === undefined) return roundTripsMs === undefined ? [] : [profileOf(roundTripsMs)]
   try {
     return [await profileFrom(profileFile, profileName)]
   } catch (error) {

@@ -34,7 +34,7 @@ export const prediction: Part = {
   about: 'P(fresh after t) and latencies, predicted beside measured: in virtual time, and with injected delays',
   estimateMs: async ({ quick }) => TAKES_MS[quick ? 'quick' : 'full'],
   run: async (scale, progress, watcher) => {
-    const extra = await extraProfiles(scale.matrix)
+    const extra = await extraProfiles({ ...scale.matrix, roundTripsMs: undefined })
     progress.part('prediction', (FITTED.length + extra.length) * SETTINGS.length + SETTINGS.length)
     const virtual = await inVirtualTime(scale, extra, progress)
     watcher?.show([virtual])

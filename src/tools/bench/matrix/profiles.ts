@@ -187,3 +187,26 @@ function quantilesOf(distribution: Distribution): number[] {
   const random = new Random(1)
   return Array.from({ length: QUANTILES }, () => drawMs(random, distribution)).toSorted((a, b) => a - b)
 }
+
+/** In milliseconds: between Dublin and Frankfurt, and from each of them to Virginia. */
+export type RoundTrips = readonly [number, number, number]
+
+/** Those between three regions of AWS. docs/reference/benchmarks.md names their source. */
+export const ATLANTIC: RoundTrips = [20, 81, 89]
+
+export function profileOf([near, fromDublin, fromFrankfurt]: RoundTrips): Profile {
+  return {
+    name: 'atlantic',
+    title: 'Dublin, Frankfurt and Virginia',
+    about: `round trips of ${near}, ${fromDublin} and ${fromFrankfurt} ms`,
+    zones: ['dublin', 'frankfurt', 'virginia'],
+    nearMs: 0.25,
+    farMs: 0,
+    farMsBetween: {
+      'dublin frankfurt': near / 2,
+      'dublin virginia': fromDublin / 2,
+      'frankfurt virginia': fromFrankfurt / 2,
+    },
+    flushMs: 0.5,
+  }
+}

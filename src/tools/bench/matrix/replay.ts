@@ -8,6 +8,7 @@ import { checkNoLostWrites } from '../../check/ap/lost-writes.ts'
 import { printHistory } from '../../check/history/history-text.ts'
 import type { BenchPlan } from '../report/options.ts'
 import { extraProfiles } from './part.ts'
+import { ATLANTIC } from './profiles.ts'
 import { simulated } from './lab.ts'
 import { lostUpdates } from './measure.ts'
 import type { Observed } from './run.ts'
@@ -25,7 +26,11 @@ export interface Replayed {
 }
 
 export async function replay(name: string, { seed, matrix }: Pick<BenchPlan, 'seed' | 'matrix'>): Promise<Replayed> {
-  const cell = cellNamed(name, await extraProfiles(matrix), matrix)
+  const cell = cellNamed(
+    name,
+    await extraProfiles({ ...matrix, roundTripsMs: matrix.roundTripsMs ?? ATLANTIC }),
+    matrix,
+  )
   const runs = new Map<string, Observed>()
   const result = await simulated(cell, { firstSeed: seed, runs: 1, onRun: (run, hit) => runs.set(hit.join(), run) })
   const observed = runs.get(result.victims.join()) as Observed

@@ -9,6 +9,7 @@ import type { HistoryLine } from '../../check/history/history.ts'
 import { CALLS_MAX, USUAL_PACE } from '../report/options.ts'
 import type { CallerKind } from '../report/section.ts'
 import { Log, namesOf, nowNs, numberOf, type CallSeen, type Handles } from '../harness/caller.ts'
+import { followUpsOf, type FollowUps } from './follow-ups.ts'
 import { drive, type Pace } from './pace.ts'
 import type { Profile } from './profiles.ts'
 import { opensKeyspace, optionsOf, type Setting } from './settings.ts'
@@ -69,7 +70,10 @@ export interface Observed {
   readonly conflicts: 'siblings' | 'lww'
   /** With `lww`, writes that are closer than this may be stamped in either order. */
   readonly skewMs: number
-  readonly counts: Readonly<Record<'conflicts' | 'siblingReads' | 'siblingsMax' | 'readRepairs' | 'keysUnread', number>>
+  readonly counts: Readonly<
+    Record<'conflicts' | 'siblingReads' | 'siblingsMax' | 'readRepairs' | 'keysUnread', number>
+  > &
+    FollowUps
   readonly quorums: Quorums
   readonly pace: Pace
   /** The number of nodes or clients that made calls. */
@@ -150,6 +154,8 @@ class Run {
     if (situation.trouble === 'partition') await faults?.heal()
     await sleep(settleMs)
     const { finals, keysUnread } = await this.#finals()
+    const visited = situation.trouble === 'none' ? stations : []
+    const followUps = await followUpsOf({ stations: visited, random, sleep, signal })
     const timeOf = (line: HistoryLine): number => ('time' in line ? line.time : 0)
     return {
       history: [...this.#loads(loadedNs), ...log.history.toSorted((a, b) => timeOf(a) - timeOf(b)), ...finals],
@@ -157,7 +163,7 @@ class Run {
       isCp,
       conflicts: opensKeyspace(setting) ? 'siblings' : 'lww',
       skewMs: optionsOf(setting)['conflicts'] === 'lww' ? 1 : 0,
-      counts: { ...log.counts, keysUnread },
+      counts: { ...log.counts, keysUnread, ...followUps },
       quorums,
       pace: { ...pace, ...shortened },
       callers: stations.length,

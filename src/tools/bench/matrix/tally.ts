@@ -1,6 +1,7 @@
 /**
  * The totals of one cell's runs, and the guarantees that broke in them, each with the first seed that shows it.
  */
+import type { FollowUps } from './follow-ups.ts'
 import { hasPercentile, shareInterval, type Interval } from '../../../core/base/share-interval.ts'
 import { meanInterval, medianShares } from '../harness/intervals.ts'
 import { LatencyRecorder } from '../harness/latency-recorder.ts'
@@ -53,7 +54,7 @@ export interface FailedCalls {
 }
 
 /** How reads have erred. */
-interface Freshness {
+interface Freshness extends FollowUps {
   readonly readsChecked: number
   readonly staleReads: number
   readonly staleShare: number
@@ -158,6 +159,8 @@ export class CellTotals {
     lost: 0,
     overwritten: 0,
     siblingReads: 0,
+    followUps: 0,
+    staleFollowUps: 0,
   }
   #versionsMax = 0
   #siblingsMax = 0
@@ -190,7 +193,14 @@ export class CellTotals {
     for (const field of ['backwards', 'ownMissed', 'sessionReads', 'acknowledged', 'lost', 'overwritten'] as const) {
       sums[field] += seen[field]
     }
-    for (const field of ['conflicts', 'siblingReads', 'readRepairs', 'keysUnread'] as const)
+    for (const field of [
+      'conflicts',
+      'siblingReads',
+      'readRepairs',
+      'keysUnread',
+      'followUps',
+      'staleFollowUps',
+    ] as const)
       sums[field] += counts[field]
     sums.seconds += (endNs - startNs) / 1e9
     this.#siblingsMax = Math.max(this.#siblingsMax, counts.siblingsMax)
@@ -262,6 +272,8 @@ export class CellTotals {
     return {
       readsChecked: sums.reads,
       staleReads: sums.stale,
+      followUps: sums.followUps,
+      staleFollowUps: sums.staleFollowUps,
       staleShare: share(sums.stale, sums.reads),
       staleInterval: shareInterval(sums.stale, sums.reads),
       versionsBehindMean: share(sums.versions, sums.stale),
@@ -358,9 +370,9 @@ export class CellTotals {
 }
 
 /** The guarantees that a run broke. */
-function brokenIn(seen: Seen, { calls }: Observed): Guarantee[] {
+function brokenIn(seen: Seen, { calls, counts }: Observed): Guarantee[] {
   const broken: [Guarantee, boolean][] = [
-    ['fresh reads', seen.reads.some(({ versionsBehind }) => versionsBehind > 0)],
+    ['fresh reads', counts.staleFollowUps > 0 || seen.reads.some(({ versionsBehind }) => versionsBehind > 0)],
     ['monotonic reads', seen.backwards > 0],
     ['own writes seen', seen.ownMissed > 0],
     ['acknowledged writes kept', seen.lost > 0],

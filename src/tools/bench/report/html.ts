@@ -104,11 +104,13 @@ function linked(text: string, anchors: Anchors): string {
 }
 
 function contents(section: Section, anchors: Anchors): string {
-  const { lead = [], notes, plots = [], bars, more } = section
+  const { lead = [], conclusion = [], notes, plots = [], bars, more } = section
   const large = plots.filter(({ small }) => small !== true).map(figureHtml)
   const small = plots.filter((plot) => plot.small === true).map((plot) => plotSvg(plot))
   const grid = small.length === 0 ? '' : `<div class="row">${small.join('')}</div>`
-  const opening = lead.map((text) => `<p class="lead">${escaped(text).replaceAll(' = ', '&nbsp;=&nbsp;')}</p>`)
+  const opening = [...lead, ...conclusion].map(
+    (text) => `<p class="lead">${escaped(text).replaceAll(' = ', '&nbsp;=&nbsp;')}</p>`,
+  )
   return [
     ...opening,
     sectionTable(section, anchors),

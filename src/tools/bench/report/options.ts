@@ -84,7 +84,7 @@ export const BENCH_OPTIONS: SettingTable = {
   'round-trips': {
     value: 'MS',
     multiple: true,
-    help: 'for the headline: Dublin to Frankfurt, Dublin to Virginia, Frankfurt to Virginia; 20,81,89 by default',
+    help: 'three regions: Dublin to Frankfurt, Dublin to Virginia, Frankfurt to Virginia; the headline has 20,81,89',
   },
   'profile-file': { value: 'FILE', help: 'your own latencies, as quorate predict --file reads them' },
   'profile-name': { value: 'NAME', help: 'a profile of that file, if it has several' },
@@ -103,16 +103,18 @@ const DURATION_SECONDS_MAX = 3_600
 const DATA_BYTES_MAX = 2 ** 28
 
 const SIMULATED = ['answer', 'matrix']
+/** The flags that choose settings or a load, and that the headline does not take. */
+const ANSWER_FLAGS = [
+  ...Object.keys({ ...QUESTION_OPTIONS, ...LOAD_OPTIONS }),
+  'settings',
+  'workloads',
+  'caller',
+].filter((flag) => flag !== 'read-percent')
 /** The parts that can honour each of these flags. */
 const TAKEN_BY: readonly (readonly [flags: readonly string[], parts: readonly string[]])[] = [
-  [
-    [...Object.keys({ ...QUESTION_OPTIONS, ...LOAD_OPTIONS }), 'settings', 'workloads', 'caller'].filter(
-      (flag) => flag !== 'read-percent',
-    ),
-    [...SIMULATED, 'real', CLUSTER_PART],
-  ],
+  [ANSWER_FLAGS, [...SIMULATED, 'real', CLUSTER_PART]],
   [['read-percent'], ['headline', ...SIMULATED, 'real', CLUSTER_PART]],
-  [['round-trips'], ['headline']],
+  [['round-trips'], ['headline', ...SIMULATED]],
   [['situations'], [...SIMULATED, 'real']],
   [['profiles'], SIMULATED],
   [['profile-file'], [...SIMULATED, 'prediction']],
@@ -132,8 +134,11 @@ export function planOf(
   const has = (table: SettingTable): boolean => Object.keys(table).some((flag) => given.has(flag))
   const question = has(QUESTION_OPTIONS) ? questionOf(given) : undefined
   const load = has(LOAD_OPTIONS) ? loadOf(given) : undefined
-  const implied = given.has('round-trips') ? ['headline'] : (question ?? load) && ['answer']
+  const isAsked = ANSWER_FLAGS.some((flag) => given.has(flag))
+  const implied = given.has('round-trips') ? [isAsked ? 'answer' : 'headline'] : (question ?? load) && ['answer']
   const running = partsOf(only ?? implied, parts)
+  if (given.has('round-trips') && !running.includes('headline'))
+    given.rejectConflicts('round-trips', ['profiles', 'profile-file'])
   for (const [flags, takers] of TAKEN_BY) {
     const flag = flags.find((name) => given.has(name))
     if (flag === undefined || running.some((part) => takers.includes(part))) continue

@@ -40,7 +40,18 @@ function painter({ colour }: ReportOptions): Paint {
 }
 
 function renderSection(section: Section, paint: Paint): string {
-  const { title, lead = [], groups = [], columns, rows, notes, endsInWords, grids = [], continued } = section
+  const {
+    title,
+    lead = [],
+    groups = [],
+    columns,
+    rows,
+    notes,
+    endsInWords,
+    grids = [],
+    continued,
+    conclusion,
+  } = section
   const headings = headingLines(columns)
   const widths = widthsOf([...headings, ...rows.map(({ name, cells }) => [name, ...cells])])
   const lines = rows.map((row) => paintGoal(row, alignedLine([row.name, ...row.cells], widths, endsInWords), paint))
@@ -49,13 +60,15 @@ function renderSection(section: Section, paint: Paint): string {
     ...headings.map((line) => alignedLine(line, widths, endsInWords)),
   ]
   const titled = (text: string): string[] => wrapped(text).map((line) => paint('bold', line))
+  const drawn = grids.map((grid) => [...titled(grid.title), ...gridLines(grid, WIDTH), paint('dim', grid.legend)])
   return [
-    ...grids.flatMap((grid) => [...titled(grid.title), ...gridLines(grid, WIDTH), paint('dim', grid.legend), '']),
+    ...(conclusion === undefined ? drawn.flatMap((grid) => [...grid, '']) : []),
     ...titled(title),
     ...lead.flatMap(wrapped),
     ...(lead.length > 0 ? [''] : []),
     ...(rows.length > 0 ? heads : []).map((head) => paint('dim', head)),
     ...lines,
+    ...(conclusion === undefined ? [] : [conclusion.flatMap(wrapped), ...drawn].flatMap((part) => ['', ...part])),
     ...(continued === undefined ? [] : ['', ...tableLines([continued.columns, ...continued.rows], paint)]),
     ...notes.flatMap(wrapped).map((note) => paint('dim', note)),
   ].join('\n')

@@ -47,7 +47,7 @@ export interface MatrixOptions {
   readonly profileFile?: string | undefined
   /** The profile to take from that file, if it has several. */
   readonly profileName?: string | undefined
-  /** For the headline, in milliseconds: between Dublin and Frankfurt, and from each of them to Virginia. */
+  /** In milliseconds: between Dublin and Frankfurt, and from each of them to Virginia. */
   readonly roundTripsMs?: readonly [number, number, number] | undefined
   /** Runs of each cell. */
   readonly runs?: number | undefined
@@ -110,6 +110,8 @@ export interface Section {
   readonly key?: string
   /** Sentences above the table that sum it up; none by default. */
   readonly lead?: readonly string[]
+  /** What the table says. A terminal then shows both before the grids. */
+  readonly conclusion?: readonly string[]
   /** Headings over several columns each, from the second column on; none by default. */
   readonly groups?: readonly ColumnGroup[]
   /** Headings, that of the name first. A terminal breaks them at their line feeds. */
