@@ -2,13 +2,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import path from 'node:path'
-import { DATA_FILES, reasonFor } from './untaken.ts'
+import { DATA_FILES, reasonFor, type Branch } from './untaken.ts'
 
-export interface Untaken {
-  readonly file: string
-  readonly function: string
-  /** Its first characters. */
-  readonly text: string
+interface Untaken extends Branch {
   readonly reason: string | undefined
 }
 
@@ -73,7 +69,8 @@ export function branchesOf({ bundle, folder }: { readonly bundle: string; readon
         .slice(source.lastIndexOf('\n', head.index + from) + 1, head.index + to)
         .replaceAll(/\s+/g, ' ')
         .trim()
-      if (IS_STATEMENT.test(text)) untaken.push({ ...where, text: line.slice(0, TEXT_CHARS), reason: reasonFor(where) })
+      if (IS_STATEMENT.test(text))
+        untaken.push({ ...where, text: line.slice(0, TEXT_CHARS), reason: reasonFor({ ...where, text: line }) })
       from = part.indexOf(0, to)
     }
   }

@@ -402,7 +402,10 @@ function loadOf(dice: Dice, { regionMs = 0 }: Setting): LoadPlan {
     { mode: 'cp', leader: true },
   )
   const crowd = dice.one(5, 20, 20, 40)
-  if (kind === 'crowded key' || kind === 'crowded lock') return { kind, map, crowd, everyMs: 200 + 8 * regionMs }
+  // A last-writer-wins map refuses strict updates.
+  const updated: MapPlan = map.conflicts === 'lww' ? { mode: 'ap' } : map
+  if (kind === 'crowded key' || kind === 'crowded lock')
+    return { kind, map: updated, crowd, everyMs: 200 + 8 * regionMs }
   const [bytesPerMs, bytes] = dice.one([125, 5_000], [250, 20_000], [625, 30_000], [1_250, 60_000])
   return { kind, map, crowd, by: dice.below(6), bytes, bytesPerMs, everyMs: (dice.one(2, 2, 4) * bytes) / bytesPerMs }
 }

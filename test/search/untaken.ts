@@ -1,12 +1,47 @@
 /** The files that decide whether stored data is deleted, overwritten or skipped, and why the search does not reach some of their branches. */
 
+export interface Branch {
+  readonly file: string
+  readonly function: string
+  /** Its first characters, with its condition. */
+  readonly text: string
+}
+
 export const DATA_FILES =
   /^src\/core\/(?:tombstones\/|hints\/hint-store|offers\/(?:leftovers|hint-offers|offer-receiver|verdicts)|ap\/record-merger|registers\/acceptors|registry\/record-eraser|model\/records\/(?:tombstone|merge|dotted-record|lww-record|register-record|returning))/
 
-/** By reason: the files, or the functions of files. */
-const REASONS: Readonly<Record<string, readonly string[]>> = {}
+/** Each pattern is tried on `file function: text`. The bundler can append digits to a name. The first reason that fits applies. */
+const REASONS: Readonly<Record<string, readonly RegExp[]>> = {
+  'No run damages a record or fails a read of a disk.': [
+    /\bcatch\b/,
+    /paged: if \(page\d* === void 0\)/,
+    /\.damaged\b/,
+    /diskReads/,
+  ],
+  'No run has data or processes of an older release.': [/ALL_REGISTERS|SHARED_KEY|UNRECORDED/, /#state === "unknown"/],
+  'No run turns collection off with horizonMs: 0. Such a replica deletes nothing.': [
+    /#isOff|horizonMs === 0|ageMsMax === Infinity/,
+  ],
+  'It refuses or ignores a message that no process of a run sends, and changes nothing.': [
+    /bad-owner|wrongKind|wrong-kind|offered twice|#whyNot: if \(owner === index/,
+    /collection-round.ts answered/,
+  ],
+  'It needs more data than a run has: several pages of one walk, or a limit on bytes, keys or counters.': [
+    /hintBytesMax|PAGE_BYTES|ASKED_MAX|LAG_MAX|REPLACED_MAX|LARGE_BYTES|#needsWalk/,
+    /pass\.after = (?:entries|lastKeyOf)/,
+    /dotted-record.ts (?:ordinalIn|recalled)/,
+  ],
+  'It only waits for a page or an answer, or drops a late one. The walk goes on later.': [
+    /\.expects\(|isWaiting|#scanAtMs|PAUSE_BEATS_MAX|pass\.purpose/,
+    /paged: if \((?:pass === void 0|scan\.keyspace !== void 0)/,
+    /record-eraser.ts tick: if \(page/,
+    /tombstone-gc.ts answered/,
+  ],
+  'Only a real disk, or a report, asks for it.': [/ isDue:|readStamp|get size|step\.logs\.push/],
+}
 
-export function reasonFor(where: { readonly file: string; readonly function: string }): string | undefined {
-  const name = `${where.file} ${where.function}`
-  return Object.keys(REASONS).find((reason) => REASONS[reason]?.includes(name))
+export function reasonFor({ file, function: name, text }: Branch): string | undefined {
+  return Object.keys(REASONS).find((reason) =>
+    REASONS[reason]?.some((pattern) => pattern.test(`${file} ${name}: ${text}`)),
+  )
 }
