@@ -59,13 +59,11 @@ export class ReadAhead<T> {
     count(1)
     const read = this.#reads.read(key)
     // The first error ends the watcher, and the other reads are never awaited.
-    read.then(
-      (found) => {
-        count(-1)
-        this.#sizes.add(this.#reads.sizeOf(found))
-      },
-      () => count(-1),
-    )
+    const measure = (found: T): void => {
+      count(-1)
+      this.#sizes.add(this.#reads.sizeOf(found))
+    }
+    read.then(measure, () => count(-1))
     return read
   }
 }

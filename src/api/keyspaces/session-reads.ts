@@ -49,10 +49,10 @@ export class SessionReads {
   }
 
   /** The page with the session's own writes. */
-  complete(page: ScanResult, start: ScanStart): Promise<ScanResult> {
+  complete(page: ScanResult, where: ScanStart): Promise<ScanResult> {
     const { session, keyspace } = this.#config
-    const order = orderOf(start)
-    const isInPage = (key: string): boolean => isAhead(key, start) && isReached(key, page.next, order)
+    const order = orderOf(where)
+    const isInPage = (key: string): boolean => isAhead(key, where) && isReached(key, page.next, order)
     const keys = [...session.keysIn(keyspace.name)].filter(isInPage)
     return withReads(page, { keys, order, atOnce: () => READS_MAX, read: (key, record) => this.renew(key, record) })
   }

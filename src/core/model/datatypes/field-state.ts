@@ -74,9 +74,17 @@ export function replaceAll(
       content && { actor, counter: counter + index, at, name, content },
     ]),
   )
-  const others = state.fields.filter(({ name }) => !changed.has(textOf(name)))
+  const sums = new Set(parts.map(({ name }) => sumOf(name)))
+  const others = state.fields.filter(({ name }) => !sums.has(sumOf(name)) || !changed.has(textOf(name)))
   const seen = withAllUpTo(state.seen, { actor, counter: counter + parts.length - 1 })
   return { seen, fields: [...others, ...changed.values().filter((field) => field !== undefined)].toSorted(byDot) }
+}
+
+/** A hash that rules most names out, at a fraction of the cost of their text. */
+function sumOf(name: Uint8Array): number {
+  let sum = 0
+  for (let at = 0; at < name.length; at++) sum = (31 * sum + (name[at] as number)) & 0xff_ffff
+  return sum
 }
 
 const latin1 = new TextDecoder('latin1')

@@ -27,7 +27,8 @@ export async function followUpsOf({ stations, random, sleep, signal }: Visiting)
   const counts = { followUps: 0, staleFollowUps: 0 }
   const visit = async (visitor: number, draws: Random): Promise<void> => {
     const key = `visitor-${visitor}`
-    for (let [count, at] = [0, visitor % stations.length]; count < VISITS && signal?.aborted !== true; count++) {
+    for (let [count, at] = [0, visitor % stations.length]; count < VISITS; count++) {
+      if (signal?.aborted === true) return
       const writer = stations[at] as OpenStation
       at = (at + 1 + draws.below(stations.length - 1)) % stations.length
       const value = `visit-${count}`
