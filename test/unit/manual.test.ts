@@ -1,6 +1,7 @@
 /**
  * The pages that users read from top to bottom stay short. A task page describes the defaults, so when a page outgrows its budget,
- * move its exceptions to a table of the reference.
+ * move its exceptions to a table of the reference. The written pages of the reference have budgets too: when one outgrows its budget,
+ * remove what another page says already, or move what a user cannot act on to the internals.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -49,12 +50,51 @@ const BUDGETS: Readonly<Record<string, number>> = {
   'tools/simulator.md': 180,
 }
 
+/** The same for the written pages of the reference. */
+const REFERENCE_BUDGETS: Readonly<Record<string, number>> = {
+  'reference/advice.md': 800,
+  'reference/errors.md': 2_535,
+  'reference/files.md': 2_375,
+  'reference/fleet-rules.md': 2_900,
+  'reference/from-redis.md': 480,
+  'reference/glossary.md': 1_275,
+  'reference/guarantees.md': 6_835,
+  'reference/http.md': 1_430,
+  'reference/limits.md': 3_060,
+  'reference/map-options.md': 910,
+  'reference/metrics.md': 2_000,
+  'reference/older-releases.md': 465,
+  'reference/rare-incidents.md': 3_275,
+  'reference/runtimes.md': 910,
+  'reference/values.md': 605,
+}
+
+/** The pages of the reference that scripts/docs fills, beside those in the folder of entry points. */
+const GENERATED = new Set(['api.md', 'benchmarks.md', 'cli.md', 'configuration.md'])
+
+const textOf = (page: string): string => readFileSync(new URL(page, DOCS), 'utf8')
+const wordsIn = (text: string): number => text.match(/\S+/g)?.length ?? 0
+
 test('every page for users has a budget, and together they allow 30,000 words', () => {
   const pages = FOLDERS.flatMap((folder) => readdirSync(new URL(folder, DOCS)).map((name) => `${folder}/${name}`))
   expect(pages.toSorted()).toEqual(Object.keys(BUDGETS).toSorted())
   expect(Object.values(BUDGETS).reduce((sum, words) => sum + words)).toBeLessThanOrEqual(30_000)
 })
 
-test.for(Object.entries(BUDGETS))('%s has at most %i words', ([page, budget]) => {
-  expect(readFileSync(new URL(page, DOCS), 'utf8').match(/\S+/g)?.length).toBeLessThanOrEqual(budget)
+test('every page of the reference is generated or has a budget, and together they allow 29,860 words', () => {
+  const written = readdirSync(new URL('reference', DOCS))
+    .filter((name) => name !== 'entry-points' && !GENERATED.has(name))
+    .map((name) => `reference/${name}`)
+  expect(written.toSorted()).toEqual(Object.keys(REFERENCE_BUDGETS).toSorted())
+  expect(Object.values(REFERENCE_BUDGETS).reduce((sum, words) => sum + words)).toBeLessThanOrEqual(29_860)
+})
+
+test.for(Object.entries({ ...BUDGETS, ...REFERENCE_BUDGETS }))('%s has at most %i words', ([page, budget]) => {
+  expect(wordsIn(textOf(page))).toBeLessThanOrEqual(budget)
+})
+
+test.for(Object.keys(REFERENCE_BUDGETS))('%s has no table cell of more than 50 words', (page) => {
+  const rows = textOf(page).match(/^ *\|.*$/gm) ?? []
+  const cells = rows.flatMap((row) => row.replaceAll('<br>', ' ').split(/(?<!\\)\|/))
+  expect(cells.filter((cell) => wordsIn(cell) > 50)).toEqual([])
 })
