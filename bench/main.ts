@@ -6,7 +6,7 @@ import { UsageError } from '../src/api/service/environment.ts'
 import { killChildren } from '../src/tools/processes/child.ts'
 import { replay } from '../src/tools/bench/matrix/replay.ts'
 import { pictureFile } from '../src/tools/bench/report/html.ts'
-import { Progress } from '../src/tools/bench/report/progress.ts'
+import { BenchProgress } from '../src/tools/bench/report/progress.ts'
 import { renderEnd, renderSections } from '../src/tools/bench/report/report.ts'
 import { checkWritable, documentOf, pageOf, writeResult, type Results } from '../src/tools/bench/report/results.ts'
 import { LAST_REPORT_MS, PARTS as PACKAGED, runSuite } from '../src/tools/bench/suite.ts'
@@ -69,7 +69,7 @@ async function main(): Promise<number> {
     parts,
     plan,
     signal: stop.signal,
-    progress: new Progress(process.stderr),
+    progress: new BenchProgress(process.stderr),
     onSections: (some) => process.stdout.write(renderSections(some, colour)),
   })
   const shut = earlier === undefined ? [] : gateFailures(earlier, sections, gatePercent)

@@ -3,7 +3,7 @@
  */
 import type { Client } from '../../src/index.ts'
 import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { GOAL_COLUMNS, goalRow, type Row, type Scale, type Section } from '../../src/tools/bench/report/section.ts'
 import { throughput } from '../harness/load.ts'
 import { perSecond } from '../harness/units.ts'
@@ -11,7 +11,7 @@ import { perSecond } from '../harness/units.ts'
 const CALLERS = 16
 const PER_SECOND_MIN = 1_000
 
-export async function measureContention({ quick }: Scale, progress: Progress): Promise<Section> {
+export async function measureContention({ quick }: Scale, progress: BenchProgress): Promise<Section> {
   progress.step('updates of one key')
   const cluster = await startCluster({ storage: 'memory' })
   try {

@@ -6,7 +6,7 @@ import type { Client, CpKeyspace, Node } from '../../src/index.ts'
 import { keyFor, VALUE } from '../harness/cells.ts'
 import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
 import { LatencyRecorder, type Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import {
   GOAL_COLUMNS,
   goalRow,
@@ -41,7 +41,7 @@ export const leaders: Part = {
   },
 }
 
-async function measureLeaders({ quick }: Scale, progress: Progress): Promise<Section> {
+async function measureLeaders({ quick }: Scale, progress: BenchProgress): Promise<Section> {
   progress.step('reads under the lease')
   const read = await leaseRead(quick ? 400 : 2_000)
   const times = quick ? 1 : 5

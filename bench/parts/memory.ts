@@ -8,10 +8,10 @@ import type { ApKeyspace, Client } from '../../src/index.ts'
 import { REPLACED_MAX } from '../../src/core/model/records/dotted-record.ts'
 import { encodeValue } from '../../src/api/values/value-codec.ts'
 import { fill, getOf, keyAt, lwwOf, putOf, siblingPutOf, siblingsOf, VALUE } from '../harness/cells.ts'
-import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import { startCluster, type BenchCluster } from '../../src/tools/bench/harness/cluster.ts'
 import { heldBytes } from '../../src/tools/bench/harness/heap.ts'
 import { countdown } from '../harness/load.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { GOAL_COLUMNS, goalRow, type Part, type Row } from '../../src/tools/bench/report/section.ts'
 import { slope } from '../harness/statistics.ts'
 import { bytes } from '../harness/units.ts'
@@ -54,7 +54,7 @@ export const memory: Part = {
 }
 
 /** Every replica takes requests and holds its answers back, so all calls are in flight when memory is sampled. */
-async function callsInFlight(progress: Progress): Promise<Row[]> {
+async function callsInFlight(progress: BenchProgress): Promise<Row[]> {
   const cluster = await startCluster({ storage: 'memory', faulty: true })
   try {
     const client = await cluster.client({ id: CLIENT_ID, heartbeatMs: 10_000, timeoutMs: 20_000 })
@@ -92,7 +92,7 @@ async function leastHeld(forMs: number): Promise<number> {
   return least
 }
 
-async function hold(cluster: Cluster, ms: number): Promise<void> {
+async function hold(cluster: BenchCluster, ms: number): Promise<void> {
   await Promise.all(cluster.ids.map((id) => cluster.ask(id, { kind: 'slow', to: CLIENT_ID, ms })))
 }
 
@@ -100,7 +100,7 @@ function keyOf(index: number): string {
   return `held-${String(index).padStart(9, '0')}`
 }
 
-async function keysHeld(count: number, progress: Progress): Promise<Row[]> {
+async function keysHeld(count: number, progress: BenchProgress): Promise<Row[]> {
   const rows: Row[] = []
   for (const name of ['lww', 'siblings'] as const) {
     progress.step(`${count} ${name} keys`)
@@ -133,7 +133,7 @@ async function load(keyspace: ApKeyspace<string>, count: number): Promise<void> 
 /** Many calls of all kinds; memory is sampled ten times on the way. */
 async function growth(
   { calls, warmCalls, samples }: { readonly calls: number; readonly warmCalls: number; readonly samples: number },
-  progress: Progress,
+  progress: BenchProgress,
 ): Promise<Row[]> {
   const cluster = await startCluster({ storage: 'memory' })
   try {

@@ -5,7 +5,7 @@
  * to keep answering about as many calls as it does when nothing waits, hold no more than before once it is over, and be
  * as quick as before soon after.
  */
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { GOAL_COLUMNS, goalRow, span, type Part, type Row } from '../../src/tools/bench/report/section.ts'
 import { keyAt } from '../harness/cells.ts'
 import { paced, patiently, type Operation } from '../harness/load.ts'
@@ -47,7 +47,7 @@ export const overload: Part = {
 async function measure(
   crowd: Crowd,
   [usually, before, meanwhile, after]: readonly [number, number, number, number],
-  progress: Progress,
+  progress: BenchProgress,
 ): Promise<{ readonly rows: readonly Row[]; readonly heavy: readonly Load[] }> {
   const { cluster } = crowd
   const load = async (inFlight: number, count: number): Promise<readonly Load[]> => {

@@ -6,8 +6,8 @@
  * what a key leaves behind counts as well.
  */
 import type { ApKeyspace } from '../../src/index.ts'
-import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import { startCluster, type BenchCluster } from '../../src/tools/bench/harness/cluster.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { heldResources, type Resources } from '../../src/tools/bench/harness/heap.ts'
 import { GOAL_COLUMNS, goalRow, type Part, type Row } from '../../src/tools/bench/report/section.ts'
 import { fill, getOf, IN_FLIGHT, keyAt, lwwOf, putOf, siblingsOf, VALUE } from '../harness/cells.ts'
@@ -60,14 +60,14 @@ export const soak: Part = {
 }
 
 class Soak {
-  readonly #cluster: Cluster
+  readonly #cluster: BenchCluster
   readonly #operation: Operation
   readonly #here: Sample[] = []
   readonly #there: Sample[] = []
   readonly #failed: Record<string, number> = {}
   #answered = 0
 
-  constructor(cluster: Cluster, operation: Operation) {
+  constructor(cluster: BenchCluster, operation: Operation) {
     this.#cluster = cluster
     this.#operation = async (worker, turn) => {
       try {
@@ -91,7 +91,7 @@ class Soak {
     this.#there.push({ round, held: (await this.#cluster.ask(LIVES_ON, { kind: 'resources' })) as Resources })
   }
 
-  tell(progress: Progress): void {
+  tell(progress: BenchProgress): void {
     const texts = [this.#here, this.#there].map((samples) => {
       const { bytes: held = NaN, sockets, timers } = samples.at(-1)?.held ?? {}
       return `${bytes(held)}, ${sockets} sockets, ${timers} timers`
@@ -127,7 +127,7 @@ function growthRows(where: string, all: readonly Sample[]): Row[] {
 }
 
 /** Puts, gets, deletes, and overwrites in a keyspace with siblings. */
-async function mixedCalls(cluster: Cluster): Promise<Operation> {
+async function mixedCalls(cluster: BenchCluster): Promise<Operation> {
   const client = await patiently(() => cluster.client())
   const keyspace: ApKeyspace<string> = lwwOf(client)
   await patiently(() => fill(keyspace))

@@ -6,11 +6,11 @@
  */
 import type { Client } from '../../src/index.ts'
 import { fill, getOf, IN_FLIGHT, keyAt, lwwOf, putOf } from '../harness/cells.ts'
-import { seesAll, startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import { seesAll, startCluster, type BenchCluster } from '../../src/tools/bench/harness/cluster.ts'
 import { heldBytesNow } from '../../src/tools/bench/harness/heap.ts'
 import type { Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
 import { countdown, paced, throughput, type Operation } from '../harness/load.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import {
   GOAL_COLUMNS,
   goalRow,
@@ -50,7 +50,7 @@ export const trouble: Part = {
   run: async (scale, progress) => [await measureTrouble(scale, progress)],
 }
 
-async function measureTrouble(scale: Scale, progress: Progress): Promise<Section> {
+async function measureTrouble(scale: Scale, progress: BenchProgress): Promise<Section> {
   const rounds = scale.quick ? 1 : 5
   const forMs = scale.quick ? 600 : 2000
   const pairs: Record<'slow' | 'silent' | 'dead', Pair[]> = { slow: [], silent: [], dead: [] }
@@ -74,12 +74,12 @@ async function measureTrouble(scale: Scale, progress: Progress): Promise<Section
 }
 
 class TroubleBed {
-  readonly cluster: Cluster
+  readonly cluster: BenchCluster
   readonly #client: Client
   readonly #operation: Operation
   readonly #forMs: number
 
-  private constructor(parts: { cluster: Cluster; client: Client; forMs: number }) {
+  private constructor(parts: { cluster: BenchCluster; client: Client; forMs: number }) {
     const { cluster, client, forMs } = parts
     this.cluster = cluster
     this.#client = client

@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Child } from '../../src/tools/processes/child.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { perSecond } from '../harness/units.ts'
 import type { Load, Loaded } from './caller-process.ts'
 import type { Comparison, Contender } from './comparisons.ts'
@@ -37,7 +37,7 @@ export interface RatePlan {
   readonly stores: Stores
   readonly rounds: number
   readonly quick: boolean
-  readonly progress: Progress
+  readonly progress: BenchProgress
 }
 
 /** One call of one caller with a number in flight. Rows share the cells that they have in common. */

@@ -1,7 +1,7 @@
 /**
  * The rows that are no single call: an import, and the default map under pressure beside itself at rest.
  */
-import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import { startCluster, type BenchCluster } from '../../src/tools/bench/harness/cluster.ts'
 import type { Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
 import { span } from '../../src/tools/bench/report/section.ts'
 import { IN_FLIGHT, STRIDE } from '../harness/cells.ts'
@@ -169,7 +169,7 @@ async function millionKeys(plan: WorkloadPlan): Promise<Result[]> {
 }
 
 /** Fills the cluster. The function that it returns sets keys from all over the map, and gives the replicas' µs for each. */
-async function setCost(cluster: Cluster, keys: number): Promise<(forMs: number) => Promise<number>> {
+async function setCost(cluster: BenchCluster, keys: number): Promise<(forMs: number) => Promise<number>> {
   const users = (await cluster.client()).map<User>('users')
   const batchOf = (batch: number) =>
     Array.from({ length: MANY }, (_, at) => [userKey(batch * MANY + at), userOf(at)] as const)

@@ -7,7 +7,7 @@
  * up, and all keys once the sample is there.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { seesAll, startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import { seesAll, startCluster, type BenchCluster } from '../../src/tools/bench/harness/cluster.ts'
 import type { Latencies } from '../../src/tools/bench/harness/latency-recorder.ts'
 import { countdown, paced, type Operation } from '../harness/load.ts'
 import { KEYS, knownKey, present, userOf, type User } from '../peers/records.ts'
@@ -85,7 +85,11 @@ export async function measureCatchUp({ keys = 0, writes, isWiped = false, quietM
 }
 
 /** Polls until the replica holds one in `stride` of the numbered keys of each prefix. Returns when the last poll began. */
-async function caughtUp(cluster: Cluster, counts: Readonly<Record<string, number>>, stride: number): Promise<number> {
+async function caughtUp(
+  cluster: BenchCluster,
+  counts: Readonly<Record<string, number>>,
+  stride: number,
+): Promise<number> {
   let polledAt = performance.now()
   const giveUpAt = polledAt + GIVE_UP_MS
   for (const [prefix, count] of Object.entries(counts)) {

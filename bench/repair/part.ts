@@ -11,7 +11,7 @@ import { upkeepCost } from './upkeep.ts'
 import { equalPair, spread, VastKeys, type VastOptions } from './vast-replica.ts'
 import { upkeepShare } from './share.ts'
 import { heldBytes } from '../../src/tools/bench/harness/heap.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { GOAL_COLUMNS, goalRow, type Part, type Row } from '../../src/tools/bench/report/section.ts'
 
 const KEYS = 1_000_000
@@ -49,7 +49,7 @@ export const repair: Part = {
   },
 }
 
-function exchanges(keys: VastKeys, options: VastOptions, progress: Progress): Row[] {
+function exchanges(keys: VastKeys, options: VastOptions, progress: BenchProgress): Row[] {
   progress.step(`sessions, ${options.kind}`)
   const pair = equalPair(keys, options)
   const equal = converse(...pair)

@@ -5,9 +5,9 @@
  * less so, and stands beside it.
  */
 import { fill, IN_FLIGHT, lwwOf, putOf, siblingPutOf, siblingsOf } from '../harness/cells.ts'
-import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import { startCluster, type BenchCluster } from '../../src/tools/bench/harness/cluster.ts'
 import { throughput, type Operation } from '../harness/load.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { goalRow, type Row, type Scale } from '../../src/tools/bench/report/section.ts'
 import { median, medianRatio } from '../harness/statistics.ts'
 import { perSecond } from '../harness/units.ts'
@@ -22,11 +22,11 @@ interface Figures {
 }
 
 interface Side {
-  readonly cluster: Cluster
+  readonly cluster: BenchCluster
   readonly operations: Readonly<Record<'lww' | 'siblings', Operation>>
 }
 
-export async function upkeepShare({ quick }: Scale, progress: Progress): Promise<Row[]> {
+export async function upkeepShare({ quick }: Scale, progress: BenchProgress): Promise<Row[]> {
   const rounds = quick ? 2 : 9
   const forMs = quick ? 250 : 1_000
   const sides = { with: await open(false), without: await open(true) }

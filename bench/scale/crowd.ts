@@ -2,7 +2,7 @@
  * Many calls and many clients at once, from several processes.
  */
 import { Child } from '../../src/tools/processes/child.ts'
-import { startCluster, type Cluster } from '../../src/tools/bench/harness/cluster.ts'
+import { startCluster, type BenchCluster } from '../../src/tools/bench/harness/cluster.ts'
 import type { ClientQuestion, Ended } from './client-process.ts'
 
 /** Client processes, and the calls that each has in flight at the usual load and at ten times what the cluster can take. */
@@ -49,7 +49,7 @@ export async function connectCrowd(clients: number): Promise<number> {
 type Ask = (question: ClientQuestion) => Promise<unknown[]>
 
 export interface Crowd {
-  readonly cluster: Cluster
+  readonly cluster: BenchCluster
   readonly ask: Ask
   /** The time that the clients of each process took to connect. */
   readonly connectedMs: readonly number[]

@@ -14,7 +14,7 @@ import {
   type Scale,
   type Section,
 } from '../../src/tools/bench/report/section.ts'
-import type { Progress } from '../../src/tools/bench/report/progress.ts'
+import type { BenchProgress } from '../../src/tools/bench/report/progress.ts'
 import { bytes, perSecond } from '../harness/units.ts'
 import { measureCatchUp, worstP99Us, type CaughtUp } from '../repair/catch-up.ts'
 import { countedSection } from './counts.ts'
@@ -31,7 +31,7 @@ type Measure = () => Promise<Row[]>
 export const scale: Part = {
   name: 'scale',
   about: 'ten times the keys and the load, outages, viewers and HTTP; with --quick by counts alone',
-  run: async ({ quick }: Scale, progress: Progress): Promise<Section[]> => {
+  run: async ({ quick }: Scale, progress: BenchProgress): Promise<Section[]> => {
     const grown: readonly Measure[] = [loads, crowds, hints, scans, missed, wiped]
     const hard: readonly Measure[] = [outage, viewers, overHttp]
     progress.part('scale', quick ? 1 : 1 + grown.length + hard.length)

@@ -28,7 +28,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: /^unit\/core\/registers\//,
   },
   actors: {
-    sources: [{ paths: ['core/ap/dot-assigner.ts', 'core/ap/dot-reservation.ts', 'core/model/records/actor.ts'] }],
+    sources: [{ paths: ['core/dots/dot-assigner.ts', 'core/dots/dot-reservation.ts', 'core/model/records/actor.ts'] }],
     count: 17,
     tests: /^(unit\/core\/(ap\/|replica\/|model\/records\/|invariants)|stories\/repair\/unflushed-dots)/,
   },
@@ -51,8 +51,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
       {
         paths: [
           'core/offers/leftovers.ts',
-          'core/reconfiguration/returned-partitions.ts',
-          'core/tombstones/erased-dots.ts',
+          'core/dots/returned-partitions.ts',
+          'core/dots/erased-dots.ts',
           'core/tombstones/erased-floor.ts',
           'core/tombstones/record-remover.ts',
         ],

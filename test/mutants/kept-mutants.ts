@@ -94,7 +94,7 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'absent-key-ranks-lowest',
-    file: 'core/ap/dot-assigner.ts',
+    file: 'core/dots/dot-assigner.ts',
     before: 'if (collectedUpTo === 0 || replaces === undefined) return by',
     after: 'return by',
     breaks: 'an update of an absent key ranks above collected tombstones',

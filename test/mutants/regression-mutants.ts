@@ -45,7 +45,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'retry-asks-another-replica',
     file: 'core/ap/dot-request.ts',
     before: 'this.#incarnation === 0 ? this.#choose(turn)',
-    after: 'this.#asks === 0 ? this.#choose(turn)',
+    after: "this.#state === 'not-asked' ? this.#choose(turn)",
     breaks: 'a retry goes to the coordinating replica of the first attempt',
     tests: SCENARIOS,
   },
@@ -67,7 +67,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'too-late-overtakes',
-    file: 'core/ap/dot-assigner.ts',
+    file: 'core/dots/dot-assigner.ts',
     before: 'step.dependsOnAll = true',
     after: 'step.dependsOnAll = false',
     breaks: 'an update that loses a race runs again, also while a disk stalls',
@@ -75,7 +75,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'copy-of-request-assigned',
-    file: 'core/ap/dot-assigner.ts',
+    file: 'core/dots/dot-assigner.ts',
     before: '!isNew || isLost',
     after: 'isLost',
     breaks: 'a copy of a request that was refused or forgotten gets no dot',
@@ -84,14 +84,14 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'second-refusal-is-certain',
     file: 'core/ap/dot-request.ts',
-    before: 'this.isRetry || this.#asks > 1',
+    before: "this.isRetry || this.#state === 'in-doubt'",
     after: 'this.isRetry',
     breaks: 'a refusal of a repeated request says nothing of the first one',
     tests: SCENARIOS,
   },
   {
     name: 'replaced-retry-has-no-dot',
-    file: 'core/ap/dot-assigner.ts',
+    file: 'core/dots/dot-assigner.ts',
     before: 'counter, floor: 0,',
     after: 'counter: current.siblings.some(({ op }) => op === request.op) ? counter : 0, floor: 0,',
     breaks: 'a retry of a replaced write returns a context with that write',
@@ -99,7 +99,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'overtaken-request-assigned',
-    file: 'core/ap/dot-assigner.ts',
+    file: 'core/dots/dot-assigner.ts',
     before: 'if (request.again) this.#retried.note(request)\n',
     after: '',
     breaks: 'a first request that arrives after its retry gets no dot',
@@ -131,7 +131,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'recovering-replica-replaces',
-    file: 'core/ap/dot-assigner.ts',
+    file: 'core/dots/dot-assigner.ts',
     before: 'return isServing || replaces === undefined',
     after: 'return true',
     breaks: "a recovering replica does not coordinate a map's write",

@@ -13,7 +13,7 @@ const BATCHES = ['stories/calls/batches.test.ts']
 export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'dots-unreserved',
-    file: 'core/ap/dot-reservation.ts',
+    file: 'core/dots/dot-reservation.ts',
     before: "this.#state === 'none' ? 0 : 1",
     after: '0',
     breaks: 'a dot that left before a crash is not assigned again',
@@ -21,7 +21,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'reservation-unflushed',
-    file: 'core/ap/dot-reservation.ts',
+    file: 'core/dots/dot-reservation.ts',
     before: 'if (this.#records.touchedStaged === false) this',
     after: 'this',
     breaks: 'no dot leaves early before the reservation is on disk',

@@ -192,7 +192,7 @@ export class Run {
     for (const pod of this.#open.filter(({ readySinceMs }) => readySinceMs < Infinity)) {
       const node = pod.node as Node
       this.#checkVisible(pod, node)
-      if (node.wiring.replica?.reservation.isHeir === true) site.reached.add('had an heir')
+      if (node.wiring.replica?.dots.reservation.isHeir === true) site.reached.add('had an heir')
       if (this.#greeted.has(node)) continue
       this.#greeted.add(node)
       for (const map of Object.keys(site.plan.maps))

@@ -115,7 +115,7 @@ async function untilSignal(run: (signal: AbortSignal) => Promise<void>): Promise
 }
 
 async function report(parts: readonly Part[], { plan, html, output }: Job, signal: AbortSignal): Promise<void> {
-  const { runSuite, documentOf, pageOf, writeResult, renderEnd, renderSections, Progress } =
+  const { runSuite, documentOf, pageOf, writeResult, renderEnd, renderSections, BenchProgress } =
     await import('../../tools/bench/suite.ts')
   const startedAt = new Date()
   const colour = { colour: output.forPerson && !process.env['NO_COLOR'] }
@@ -126,7 +126,7 @@ async function report(parts: readonly Part[], { plan, html, output }: Job, signa
     parts,
     plan,
     signal,
-    progress: new Progress(process.stderr),
+    progress: new BenchProgress(process.stderr),
     onSections: (some) => print(renderSections(some, colour)),
   })
   print(renderEnd(sections, colour))

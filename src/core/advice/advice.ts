@@ -8,7 +8,7 @@ import type { LevelQuorum } from '../requests/keyspace.ts'
 import { candidatesFor, type CandidateSetting, type Subject } from './candidates.ts'
 import { estimate, type Estimate } from './estimate.ts'
 import { givenUp, isAsSturdy, keepsZones, survivedByAllCalls, zonesOfHolders, type Survival } from './survival.ts'
-import { Traffic, type ProcessSample } from './traffic.ts'
+import { SampledTraffic, type ProcessSample } from './traffic.ts'
 
 /**
  * The share of reads that return a value which an acknowledged write had replaced, from 0 to 1. `never` follows from a proof that the
@@ -137,10 +137,10 @@ export function* adviceFor(watched: WatchedTraffic): Generator<undefined, Advice
   const zones = new Set([...all.map(({ zone }) => zone), ...zonesOfHolders(membership)])
   const candidates = candidatesFor({ ...watched, zones: [...zones] })
   const [{ keyspaceIn: present }] = candidates
-  const periods: Traffic[] = []
+  const periods: SampledTraffic[] = []
   for (const samples of watched.periods) {
     if (samples.some(({ sample }) => sample.layout !== layout.number)) continue
-    periods.push(new Traffic(samples, present('').lists()))
+    periods.push(new SampledTraffic(samples, present('').lists()))
     yield
   }
   const differing = watched.hasUnwatchedWrites ? 1 : differingIn(periods)
@@ -195,7 +195,11 @@ const UNKNOWN_TODAY = { stale: { low: 0, high: 1 }, behindMs: undefined } as con
 /** The reads as they were, each at its own level. */
 function* todayOf(
   { keyspaceIn: present, isAlwaysFresh }: CandidateSetting,
-  seen: { readonly all: readonly ProcessSample[]; readonly periods: readonly Traffic[]; readonly differing: number },
+  seen: {
+    readonly all: readonly ProcessSample[]
+    readonly periods: readonly SampledTraffic[]
+    readonly differing: number
+  },
 ): Generator<undefined, Advice['today']> {
   if (isAlwaysFresh && seen.all.every((source) => hasOnlyStrictLevels(source, present)))
     return { stale: 'never', behindMs: undefined }
@@ -210,7 +214,7 @@ interface Row {
 }
 
 /** The highest likely share of reads whose key has different copies that the sampled writes do not explain; 0 if none was found. */
-function differingIn(periods: readonly Traffic[]): number {
+function differingIn(periods: readonly SampledTraffic[]): number {
   const counts = periods.map((traffic) => traffic.unexplained())
   const sum = (field: 'probes' | 'differing'): number => counts.reduce((total, one) => total + one[field], 0)
   return sum('differing') === 0 ? 0 : shareInterval(sum('differing'), sum('probes'))[1]

@@ -2,7 +2,7 @@
 import { Random } from '../base/random.ts'
 import { hasPercentile, shareInterval, type Interval } from '../base/share-interval.ts'
 import { KeyReplay, type Assumption, type ReplayPlan } from './replay.ts'
-import type { Traffic } from './traffic.ts'
+import type { SampledTraffic } from './traffic.ts'
 
 /** As in `AdvisedSetting`. */
 interface Percentiles {
@@ -91,7 +91,7 @@ class Judged {
 
 /** Pauses often, so that the caller can let other work run. A setting that is always fresh needs one replay only. */
 export function* estimate(
-  periods: readonly Traffic[],
+  periods: readonly SampledTraffic[],
   { present, tried, isAlwaysFresh }: Pick<ReplayPlan, 'present' | 'tried'> & { readonly isAlwaysFresh: boolean },
 ): Generator<undefined, Estimate> {
   const [reads, writes] = [new Weighted(), new Weighted()]

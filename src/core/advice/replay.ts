@@ -14,7 +14,14 @@ import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Quorum } from '../model/quorum/quorum.ts'
 import { choose } from '../model/quorum/tally.ts'
 import type { LevelQuorum, Keyspace } from '../requests/keyspace.ts'
-import { legMs, type Caller, type KeyTraffic, type ObservedRead, type Traffic, type ObservedWrite } from './traffic.ts'
+import {
+  legMs,
+  type SampledCaller,
+  type KeyTraffic,
+  type ObservedRead,
+  type SampledTraffic,
+  type ObservedWrite,
+} from './traffic.ts'
 
 /** What a sample leaves open. Each replay makes one assumption about both. */
 export interface Assumption {
@@ -25,7 +32,7 @@ export interface Assumption {
 }
 
 export interface ReplayPlan {
-  readonly traffic: Traffic
+  readonly traffic: SampledTraffic
   readonly assumption: Assumption
   readonly random: Random
   /** The keyspace in a zone: as it is, and with the quorums to try. Without the latter, each call keeps the level that it had. */
@@ -44,7 +51,7 @@ export interface Missed {
 }
 
 interface ReplayedVersion {
-  readonly caller: Caller | undefined
+  readonly caller: SampledCaller | undefined
   /** Whether it replaces only what its caller has seen, so that a read needs this very write. */
   readonly isSibling: boolean
   readonly calledAtMs: number
@@ -112,7 +119,7 @@ export class KeyReplay {
   #base = BEFORE_SAMPLE
   #lost: ReplayedVersion | undefined
   /** For each process with a write under way: the sets and updates that wait for it. */
-  readonly #held = new Map<Caller, Timed<ObservedWrite>[]>()
+  readonly #held = new Map<SampledCaller, Timed<ObservedWrite>[]>()
 
   constructor({ list, calls }: KeyTraffic, plan: ReplayPlan) {
     this.#plan = plan
@@ -189,7 +196,7 @@ export class KeyReplay {
   }
 
   /** The requests to the nearest quorum. */
-  #ask(caller: Caller, quorum: Quorum, draw: number, including?: number): ReplayedRequest[] | undefined {
+  #ask(caller: SampledCaller, quorum: Quorum, draw: number, including?: number): ReplayedRequest[] | undefined {
     const nearest = caller.orderIn(this.#list)
     const order = including === undefined ? nearest : [including, ...nearest.filter((at) => at !== including)]
     const asked = choose(quorum, order)

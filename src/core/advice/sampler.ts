@@ -55,7 +55,7 @@ const PROBE_PAUSE_MS_MIN = 20
 /** Further levels count as the keyspace's own. */
 const LEVELS_MAX = 16
 
-export class Sampler {
+export class CallSampler {
   readonly keyspace: number
   readonly #host: SamplerHost
   readonly #layout: number

@@ -8,7 +8,7 @@ import { PROBE_IDS } from '../protocol/request-ids.ts'
 import type { Sampled, SampleRequest, Unwatched } from '../protocol/sample-message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import type { Call } from '../requests/coordinator-calls.ts'
-import { Sampler, type SamplerHost, type SharedWrite } from './sampler.ts'
+import { CallSampler, type SamplerHost, type SharedWrite } from './sampler.ts'
 
 /** A process that asks for advice has two at a time, while it waits for the last answers of the earlier one. */
 const SAMPLERS_MAX = 8
@@ -16,7 +16,7 @@ const SAMPLERS_MAX = 8
 export const UNASKED_MS_MAX = 10_000
 
 interface RunningSampler {
-  readonly sampler: Sampler
+  readonly sampler: CallSampler
   /** The link over which it was asked for; `undefined` within this process. */
   readonly asker: object | undefined
   askedAtMs: number
@@ -40,7 +40,7 @@ export class Samplers {
     const known = this.#running.get(id)
     if (known === undefined ? this.#running.size >= SAMPLERS_MAX : known.sampler.keyspace !== keyspace)
       return [{ kind: 'sampled', id, nowMs, isBusy: true, sample: undefined }]
-    const { sampler = new Sampler(request, this.#host, nowMs), hasUnwatchedWrites = false } = known ?? {}
+    const { sampler = new CallSampler(request, this.#host, nowMs), hasUnwatchedWrites = false } = known ?? {}
     const sample = sampler.result(nowMs)
     if (sample === undefined) this.#running.set(id, { sampler, asker, askedAtMs: nowMs, hasUnwatchedWrites })
     else this.#running.delete(id)

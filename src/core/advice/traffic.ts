@@ -20,7 +20,7 @@ export interface ProcessSample {
 
 export interface ObservedRead {
   readonly kind: 'read'
-  readonly caller: Caller
+  readonly caller: SampledCaller
   readonly atMs: number
   readonly level: string | undefined
   readonly timeoutMs: number
@@ -40,7 +40,7 @@ const EXPLAINED_LAGS = 4
 const EXPLAINED_MS = 100
 
 /** A process that has made calls. */
-export class Caller {
+export class SampledCaller {
   readonly source: ProcessSample
   /** Its place among the callers. */
   readonly index: number
@@ -125,8 +125,8 @@ export class Caller {
   }
 }
 
-export class Traffic {
-  readonly callers: readonly Caller[]
+export class SampledTraffic {
+  readonly callers: readonly SampledCaller[]
   readonly keys: ReadonlyMap<number, KeyTraffic>
   /** The time within which nearly all writes were on all the replicas that have answered. */
   readonly lagMs: number
@@ -156,7 +156,7 @@ export class Traffic {
     const lagMs = (this.lagMs = percentile(slowest, 0.99))
     this.callers = calling.map((source, index) => {
       const isQuiet = ({ key, atMs }: Probe): boolean => !this.#hasWriteNear(key, atMs - source.aheadMs, lagMs)
-      return new Caller(source, index, lists, isQuiet)
+      return new SampledCaller(source, index, lists, isQuiet)
     })
     for (const caller of this.callers) {
       for (const read of caller.source.sample.reads) callsOf(read.key).push({ kind: 'read', ...callOf(read, caller) })
@@ -199,12 +199,15 @@ function listOf(key: number, lists: readonly PreferenceList[]): PreferenceList {
   return lists[partitionIn(key)] as PreferenceList
 }
 
-function callOf({ atMs, level, timeoutMs }: SampledRead, caller: Caller): Omit<ObservedRead, 'kind'> {
+function callOf({ atMs, level, timeoutMs }: SampledRead, caller: SampledCaller): Omit<ObservedRead, 'kind'> {
   return { caller, atMs: atMs - caller.source.aheadMs, level: caller.source.sample.levels[level - 1], timeoutMs }
 }
 
 /** With their keys. A write that was folded borrows the timing of its key's nearest write that was sent. */
-function* writesOf(caller: Caller, lists: readonly PreferenceList[]): Generator<readonly [number, ObservedWrite]> {
+function* writesOf(
+  caller: SampledCaller,
+  lists: readonly PreferenceList[],
+): Generator<readonly [number, ObservedWrite]> {
   const { writes } = caller.source.sample
   const latest = new Map<number, WriteTiming>()
   for (const { key, timing } of writes) if (timing !== undefined && !latest.has(key)) latest.set(key, timing)
@@ -221,7 +224,7 @@ function* writesOf(caller: Caller, lists: readonly PreferenceList[]): Generator<
 }
 
 /** A write that found no quorum has sent nothing. With a smaller one, the replicas that it reached would have answered as usual. */
-function usualTiming({ usable }: WriteTiming, caller: Caller, { replicas }: PreferenceList): WriteTiming {
+function usualTiming({ usable }: WriteTiming, caller: SampledCaller, { replicas }: PreferenceList): WriteTiming {
   const storedMs = replicas.map((member, position) => (usable & (1 << position) ? caller.storeMs(member) : undefined))
   return { usable, first: undefined, dotMs: 0, storedMs }
 }

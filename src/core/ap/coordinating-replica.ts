@@ -25,7 +25,7 @@
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { dependsOnOwnZone } from '../model/quorum/level.ts'
-import type { Quorum } from '../model/quorum/quorum.ts'
+import type { Quorum, PositionSet } from '../model/quorum/quorum.ts'
 import type { View } from '../peers/peers.ts'
 import type { LevelQuorum } from '../requests/keyspace.ts'
 
@@ -130,10 +130,10 @@ export function positionOf(incarnation: number, list: PreferenceList, view: View
 }
 
 /** The preferred ones among these positions, or all of them if none is. */
-function preferring(positions: number, preferred: number): number {
+function preferring(positions: PositionSet, preferred: PositionSet): number {
   return positions & preferred || positions
 }
 
-function firstOf(positions: number): number {
+function firstOf(positions: PositionSet): number {
   return 31 - Math.clz32(positions & -positions)
 }

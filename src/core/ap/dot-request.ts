@@ -4,8 +4,9 @@
  * A *dot* is the pair of a replica and a counter that names a version (records/dotted-record.ts). A write must never
  * get two, or a retry would be a second sibling. So a request cannot be taken back: once a replica may have received
  * it, only that replica is asked, and the write is in doubt for as long as it is silent. Another replica is chosen only
- * if the first has certainly not assigned a dot. The replica's side is dot-assigner.ts.
+ * if the first has certainly not assigned a dot. The replica's side is dots/dot-assigner.ts.
  */
+import type { PositionSet } from '../model/quorum/quorum.ts'
 import type { Names, View } from '../peers/peers.ts'
 import type { Boot, Replaces } from '../protocol/message.ts'
 import type { RefusalCode } from '../protocol/refusal.ts'
@@ -13,16 +14,28 @@ import { UNFLUSHED } from '../requests/operation-name.ts'
 import type { Failure, Operation } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { chooseCoordinating, commonCoordinating, hasOrdererChanged, positionOf } from './coordinating-replica.ts'
+import { silenceOf } from './orderer-wait.ts'
 import type { PutPlan } from './put-plan.ts'
 
-/** The share of its timeout that an update waits for a link to its orderer. */
-const ORDERER_LINK_SHARE = 1 / 4
+/**
+ * How far the request has come, which says whether a dot may exist.
+ *
+ * | state | requests of this call | a refusal means |
+ * | --- | --- | --- |
+ * | `not-asked` | none can have had an effect | |
+ * | `asked` | one, to one replica | that it has assigned no dot, so another replica may |
+ * | `in-doubt` | several to that replica, or one to an earlier run of it | nothing, since an earlier one may have got the dot |
+ * | `searching` | the replica of the first attempt no longer has the key, so the others are asked if they hold the write | that the next one is asked |
+ *
+ * A caller's retry is in doubt in every state, by its earlier attempt.
+ */
+type DotRequestState = 'not-asked' | 'asked' | 'in-doubt' | 'searching'
 
 /** The write that needs the dot. */
 export interface DotlessWrite extends Operation {
   readonly plan: PutPlan
   /** Requests are about to go to these positions. */
-  willAsk(positions: number): void
+  willAsk(positions: PositionSet): void
 }
 
 /** The request that a batch has sent for a write (fast-path/put-batch.ts). */
@@ -43,16 +56,12 @@ export class DotRequest {
   #boot: Boot | undefined
   /** The incarnation of the only replica that may assign the dot; 0 while any may. */
   #incarnation: number
-  /** How many times that replica was asked, and when first. */
-  #asks = 0
+  #state: DotRequestState = 'not-asked'
+  /** When that replica was asked first. */
   #askedAtMs = Infinity
   #isLocalBatch = false
   /** Whether a link to it broke meanwhile, so that it may have assigned the dot and the answer was lost. */
   #mayBeUnanswered = false
-  /**
-   * Whether the other replicas are asked if they hold the write, since its coordinating replica no longer has the key.
-   */
-  #isSearching = false
   /** Whether the orderer has refused an update in a way that holds for all its attempts. */
   #hasFailedCondition = false
 
@@ -66,7 +75,7 @@ export class DotRequest {
     this.#position = position
     this.#boot = boot
     this.#incarnation = boot.incarnation
-    this.#asks = 1
+    this.#state = 'asked'
     this.#askedAtMs = askedAtMs
     this.#isLocalBatch = isLocal
   }
@@ -109,25 +118,8 @@ export class DotRequest {
     return hasOrdererChanged(plan, plan.list) && !this.isRetry
   }
 
-  /**
-   * The time until which an update waits for its orderer before it sends anything. It is past if there is no reason to
-   * wait.
-   */
-  waitsUntilMs(turn: Turn): number {
-    const { startedAtMs, timeoutMs } = this.#write
-    const linkDueAtMs = startedAtMs + ORDERER_LINK_SHARE * timeoutMs
-    return turn.monoMs < linkDueAtMs && this.#isConnecting(turn) ? linkDueAtMs : this.#silentUntilMs(turn)
-  }
-
-  /** The failure of an update whose time has run out while its orderer was silent. */
-  failureOfSilence(turn: Turn): Failure | undefined {
-    if (this.#silentUntilMs(turn) <= turn.monoMs) return undefined
-    const silence = this.#silenceOf(this.#choose(turn), turn.view.names)
-    return { code: 'QUORATE_TIMEOUT', why: `${silence} within ${this.#write.timeoutMs} ms; nothing was sent` }
-  }
-
   waitingFor(names: Names): string {
-    return this.#silenceOf(this.#position, names)
+    return silenceOf(this.#write.plan, this.#position, names)
   }
 
   /** Asks the coordinating replica. If one was asked before and cannot be reached now, the write waits for it. */
@@ -141,23 +133,22 @@ export class DotRequest {
     if (boot === undefined || !(view.usable & (1 << position))) {
       const isGone = position < 0 && list.replicas.every((replica) => view.boots[replica] !== undefined)
       if (isGone && this.isRetry) return this.#search(turn)
-      if (this.#asks > 0 && !isGone) return
+      if (this.#state !== 'not-asked' && !isGone) return
       if (write.asked === 0 && !isGone && this.#isExpected(position, view)) turn.wait()
       else write.fail({ code: 'QUORATE_UNAVAILABLE', why: this.#whyNoDot(isGone) }, turn)
       return
     }
-    this.#isSearching = false
     this.#position = position
     this.#incarnation = boot.incarnation
     this.#boot = boot
-    if (this.#asks++ === 0) this.#askedAtMs = turn.monoMs
+    this.#enter(this.#state === 'not-asked' ? 'asked' : 'in-doubt', turn)
     write.willAsk(1 << position)
     this.#sendTo(position, turn)
   }
 
   /** Repeats the request to a replica that may have read it before. */
   repeat(position: number, turn: Turn): void {
-    this.#asks++
+    if (this.#state !== 'searching') this.#state = this.#state === 'not-asked' ? 'asked' : 'in-doubt'
     this.#sendTo(position, turn)
   }
 
@@ -180,7 +171,7 @@ export class DotRequest {
     if ((turn.view.usable & ~bit) !== 0 || (turn.interrupted & bit) === 0) return this.#askAnother(position, turn)
     this.#write.asked &= ~bit
     this.#position = -1
-    this.#incarnation = this.#asks = 0
+    this.#releaseReplica()
   }
 
   onReplicaDown(position: number, turn: Turn): void {
@@ -196,13 +187,13 @@ export class DotRequest {
     if (position !== this.#position) return
     const write = this.#write
     write.failed |= 1 << position
-    if (this.#isSearching) {
+    if (this.#state === 'searching') {
       this.#ignoreEarlierRefusals()
       return this.#search(turn)
     }
     if (code === 'other-life') {
       this.#mayBeUnanswered = true
-      this.#asks++
+      this.#state = 'in-doubt'
       return
     }
     if (code === 'abstains' && this.#hasStandIn(position, turn)) {
@@ -223,7 +214,18 @@ export class DotRequest {
 
   /** Whether an earlier request may have given the write its dot. */
   get #isRepeated(): boolean {
-    return this.isRetry || this.#asks > 1
+    return this.isRetry || this.#state === 'in-doubt'
+  }
+
+  #enter(state: DotRequestState, turn: Turn): void {
+    if (this.#state === 'not-asked') this.#askedAtMs = turn.monoMs
+    this.#state = state
+  }
+
+  /** The replica that was asked has certainly assigned no dot, so any may. */
+  #releaseReplica(): void {
+    this.#state = 'not-asked'
+    this.#incarnation = 0
   }
 
   /** Updates of a key all go to one replica, whichever process they come from. Other writes prefer the nearest. */
@@ -241,7 +243,7 @@ export class DotRequest {
     this.#write.failed |= 1 << position
     this.#write.refusedForGood |= 1 << position
     this.#ignoreEarlierRefusals()
-    this.#incarnation = this.#asks = 0
+    this.#releaseReplica()
     this.send(turn)
   }
 
@@ -266,7 +268,7 @@ export class DotRequest {
       const isFinal = list.replicas.every((_, at) => write.refusals?.get(at)?.code === 'too-late')
       return write.fail({ code: 'QUORATE_UNAVAILABLE', why: this.#whyNoDot(true), isFinal }, turn)
     }
-    this.#isSearching = true
+    this.#enter('searching', turn)
     this.#position = position
     this.#boot = turn.view.boots[list.replicas[position] as number]
     write.willAsk(1 << position)
@@ -279,7 +281,7 @@ export class DotRequest {
     const { key, at, by, context, value, expires } = plan
     const { incarnation, run } = this.#boot
     // A replica assigns no dot to a write with this mark.
-    const op = this.#isSearching && plan.op < UNFLUSHED ? plan.op + UNFLUSHED : plan.op
+    const op = this.#state === 'searching' && plan.op < UNFLUSHED ? plan.op + UNFLUSHED : plan.op
     const replaces = this.#replacesAt(position)
     const what = { op, at, by, context, value, expires, again: this.#isRepeated, replaces }
     turn.send(1 << position, { kind: 'assign', id, round, keyspace, key, incarnation, run, ...what })
@@ -292,36 +294,9 @@ export class DotRequest {
     return list.replicas[position] === orderer ? 'ordered' : 'stands-in'
   }
 
-  /**
-   * Whether this process is connecting to the orderer, for the first time or after a reset. Others probably reach it.
-   */
-  #isConnecting(turn: Turn): boolean {
-    const { orderer, list } = this.#write.plan
-    if (orderer === undefined || this.isRetry) return false
-    const { boots, expected } = turn.view
-    const bit = 1 << list.replicas.indexOf(orderer)
-    return (expected & bit) !== 0 && (boots[orderer] === undefined || (turn.interrupted & bit) !== 0)
-  }
-
-  /**
-   * A replica that has left the read of an update unanswered may be gone, and a request to it would stay in doubt. So
-   * the update waits until the replica is heard again, or is given up at this time.
-   */
-  #silentUntilMs(turn: Turn): number {
-    const { replaces, keyspace } = this.#write.plan
-    const isOrdered = replaces === 'current' && keyspace.definition.conflicts !== 'lww' && !this.isRetry
-    const position = isOrdered ? this.#choose(turn) : -1
-    return position < 0 ? -Infinity : turn.silentUntilMs(position)
-  }
-
   /** Whether a replica that may assign the dot is expected to connect soon. */
   #isExpected(position: number, { expected }: View): boolean {
     return (position < 0 || this.#incarnation === 0 ? expected : expected & (1 << position)) !== 0
-  }
-
-  #silenceOf(position: number, names: Names): string {
-    const name = names[this.#write.plan.list.replicas[position] ?? -1]
-    return `the coordinating replica${name === undefined ? '' : ` (${name})`} did not respond`
   }
 
   #whyNoDot(isGone: boolean): string {

@@ -10,7 +10,7 @@ import { renameActors, type Datatype } from '../model/datatypes/datatype.ts'
 import { CLOCK_ACTOR, highestSeen, renamedPairs } from '../model/records/causal-context.ts'
 import { byDot } from '../model/records/dotted-record.ts'
 import type { DottedRecord } from '../model/records/record.ts'
-import { DOTS_PER_KEYSPACE } from './dot-assigner.ts'
+import { DOTS_PER_KEYSPACE } from '../dots/dot-assigner.ts'
 
 /** Above every incarnation. */
 const RENAMED = 2 ** 52

@@ -3,6 +3,7 @@
  *
  * A replica sends its record or only a digest of it. Sets of replicas are bit masks over their positions.
  */
+import type { PositionSet } from '../model/quorum/quorum.ts'
 import { blankNumbers } from '../base/number-list.ts'
 import { ABSENT, digestOf, mergeRecords } from '../model/records/merge.ts'
 import { sizeOf } from '../model/records/record-size.ts'
@@ -77,7 +78,7 @@ export class ReadCopies {
    *
    * @param intended turns the merge into the record that the replicas should hold
    */
-  merge(answered: number, intended: (merged: StoredRecord | undefined) => StoredRecord | undefined): void {
+  merge(answered: PositionSet, intended: (merged: StoredRecord | undefined) => StoredRecord | undefined): void {
     let merged: StoredRecord | undefined
     let digest = -1
     for (let position = 0; position < this.#digests.length; position++) {

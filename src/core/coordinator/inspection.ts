@@ -5,7 +5,7 @@
  * answered by the deadline is part of the result. It shows unconfirmed data too, since it promises nothing about the value.
  */
 import { QuorateError, type Outcome, type ReplicaSaid } from '../base/errors.ts'
-import { CountQuorum, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
+import { CountQuorum, firstPositions, type Quorum, type PositionSet } from '../model/quorum/quorum.ts'
 import { digestOf, mergeRecords } from '../model/records/merge.ts'
 import type { StoredRecord } from '../model/records/record.ts'
 import type { Names } from '../peers/peers.ts'
@@ -103,7 +103,7 @@ export class Inspection extends Operation {
     super.ended(isPartial ? this.#result() : result, now, step)
   }
 
-  #ask(positions: number, turn: Turn): void {
+  #ask(positions: PositionSet, turn: Turn): void {
     if (positions === 0) return
     const { id, round, keyspaceFingerprint: keyspace } = this
     const read = { id, round, keyspace, key: this.#call.key, digest: false }

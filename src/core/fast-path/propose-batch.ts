@@ -1,4 +1,5 @@
 /** The fast path of the second phase of updates: every answer is an acceptance (updates/acceptance.ts). */
+import type { PositionSet } from '../model/quorum/quorum.ts'
 import type { PutResult } from '../ap/put-plan.ts'
 import type { CausalContext } from '../model/records/causal-context.ts'
 import { resultOf } from '../model/records/proposal.ts'
@@ -89,7 +90,12 @@ export class ProposeBatch extends Batch<PendingProposal> {
     return new ProposeOperation(plan, acceptance)
   }
 
-  #ask({ id, key, route, acceptance, startedAtMs }: PendingProposal, positions: number, now: Now, step: Step): void {
+  #ask(
+    { id, key, route, acceptance, startedAtMs }: PendingProposal,
+    positions: PositionSet,
+    now: Now,
+    step: Step,
+  ): void {
     const keyspace = route.keyspace.fingerprint
     for (let position = 0; positions >> position !== 0; position++) {
       if (!(positions & (1 << position))) continue

@@ -7,7 +7,8 @@
 import { hasRole, presentIn, type Member } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
 import { hasMajority, namesOf, notServing, type ReplicaView } from './replica-view.ts'
-import { LINGER_BEATS, STEADY_BEATS, STEP_ROUND_TRIPS } from './timing.ts'
+import { STEP_ROUND_TRIPS } from '../reconfiguration/session-round.ts'
+import { LINGER_BEATS, STEADY_BEATS } from './timing.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
 
 export interface DeparturePlan {

@@ -6,12 +6,12 @@
  */
 import type { PreferenceList } from '../model/membership/placement.ts'
 import { choose } from '../model/quorum/tally.ts'
-import { count, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
+import { count, firstPositions, type Quorum, type PositionSet } from '../model/quorum/quorum.ts'
 
 /** The quorum to be met, and the primaries that it already has without a fallback. */
 export interface Need {
   readonly quorum: Quorum
-  readonly have: number
+  readonly have: PositionSet
 }
 
 export class Fallbacks {
@@ -33,7 +33,7 @@ export class Fallbacks {
   }
 
   /** The primaries in a set of positions, and those that fallbacks in the set replace. */
-  cover(positions: number): number {
+  cover(positions: PositionSet): number {
     let covered = positions & this.primaries
     for (const [fallback, owner] of this.#ownerOf) if (positions & (1 << fallback)) covered |= 1 << owner
     return covered
@@ -70,7 +70,7 @@ export class Fallbacks {
   }
 
   /** By id of each fallback in the set: the id of the replica that it holds a hint for. */
-  names(positions: number, ids: readonly string[]): Readonly<Record<string, string>> {
+  names(positions: PositionSet, ids: readonly string[]): Readonly<Record<string, string>> {
     const names: Record<string, string> = {}
     for (const fallback of positionsOf(positions & ~this.primaries)) {
       const owner = this.ownerAt(fallback)
@@ -80,12 +80,12 @@ export class Fallbacks {
   }
 }
 
-function positionsOf(mask: number): number[] {
+function positionsOf(mask: PositionSet): number[] {
   const positions: number[] = []
   for (let rest = mask; rest !== 0; rest &= rest - 1) positions.push(31 - Math.clz32(rest & -rest))
   return positions
 }
 
-function highest(mask: number): number {
+function highest(mask: PositionSet): number {
   return 1 << (31 - Math.clz32(mask))
 }

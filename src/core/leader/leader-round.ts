@@ -1,6 +1,6 @@
 /** The receipts of calls that a leader has served: in a round with the replicas, or alone under its lease. */
 import type { PreferenceList } from '../model/membership/placement.ts'
-import { CountQuorum, firstPositions, type ListQuorum } from '../model/quorum/quorum.ts'
+import { CountQuorum, firstPositions, type ListQuorum, type PositionSet } from '../model/quorum/quorum.ts'
 import type { Names, View } from '../peers/peers.ts'
 import type { Round } from '../registers/register-operation.ts'
 import type { RegisterWrite } from '../registers/register-write.ts'
@@ -29,8 +29,8 @@ function newLeaseReceipt({ names, local }: View, list: PreferenceList): Receipt 
 /** The round in which the leader served an operation: the replicas that accepted the state, or the leader under its lease. */
 export class LeaderRound implements Round {
   readonly quorum: ListQuorum
-  readonly asked: number
-  readonly answered: number
+  readonly asked: PositionSet
+  readonly answered: PositionSet
   readonly failed = 0
   readonly refusals: undefined
   readonly #operation: RegisterWrite

@@ -92,7 +92,7 @@ export class OfferReceiver {
     }
     const { length } = step.writes
     const record = source === 'member' ? offered : belowLaterWrites({ returning: offered, held })
-    const refusal = merger.mergeOffered({ keyspace, key, record, isHandedOver: true }, now, step)
+    const refusal = merger.mergeOffered({ keyspace, key, record, source: 'transfer' }, now, step)
     if (refusal !== undefined) return { why: refusalText(refusal) }
     return step.writes.length > length ? 'stored' : 'undecided'
   }

@@ -4,6 +4,9 @@
  */
 import type { Refusal } from '../protocol/refusal.ts'
 
+/** A session that finds few differences, or a step of a move, takes up to so many round trips. */
+export const STEP_ROUND_TRIPS = 6
+
 /** Requested sessions, and the first session number that counts. */
 interface SessionsOfRound {
   readonly peers: readonly number[]

@@ -19,7 +19,7 @@ import type { Membership } from '../model/membership/membership.ts'
 import { partsOf, placementOf, positionsOf, type PreferenceList } from '../model/membership/placement.ts'
 import { isCount } from '../model/options/copies.ts'
 import { compile } from '../model/quorum/compile.ts'
-import { count, CountQuorum, firstPositions, type Quorum } from '../model/quorum/quorum.ts'
+import { count, CountQuorum, firstPositions, type Quorum, type PositionSet } from '../model/quorum/quorum.ts'
 
 /** The replicas with which sessions have completed since they began to count, as sets of member indexes. */
 export interface Sessions {
@@ -151,6 +151,6 @@ export class RecoveryQuorums {
 }
 
 /** Whether no quorum can be formed without these positions. */
-export function intersects(quorum: Quorum, positions: number, { replicas }: PreferenceList): boolean {
+export function intersects(quorum: Quorum, positions: PositionSet, { replicas }: PreferenceList): boolean {
   return !quorum.met(firstPositions(replicas.length) & ~positions)
 }

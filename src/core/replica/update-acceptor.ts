@@ -8,7 +8,7 @@
  * - A call that has a promise holds the key for a moment. Later calls wait in the order of their tickets, and an earlier one takes
  *   the key over. Safety does not depend on that.
  */
-import { wrongKind, type RecordMerger } from '../ap/record-merger.ts'
+import { wrongKind, type Merged, type RecordMerger } from '../ap/record-merger.ts'
 import { floorAt, NO_BALLOT } from '../base/ballot.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
@@ -99,19 +99,20 @@ export class UpdateAcceptor {
     const isOver = ballot < promised || request.layoutNumber < membership.layout.number
     if (stage === 'commit' ? proposal === undefined && !isCommitted : isOver || isOutrun(request, held))
       return this.#decline(request, promised, from, step)
+    let merged: Merged | undefined
     if (proposal !== undefined) {
       const record = stage === 'accept' ? withProposal(EMPTY_RECORD, proposal) : proposal.record
-      const reason = merger.merge({ keyspace, key, record, repairs: false }, definition, now, step)
-      if (reason !== undefined) return refuse(request, reason, from, step)
+      merged = merger.merge({ keyspace, key, record, source: 'write' }, definition, now, step)
+      if (merged.refusal !== undefined) return refuse(request, merged.refusal, from, step)
       state.lastLink = this.#links.add(proposal, state.lastLink, now.monoMs)
     }
     transition.agreed(step)
     if (ballot > state.promised) this.#promise(state, request, step)
     step.send(from, { kind: 'update-accepted', id, round, isCommitted: stage !== 'accept' })
-    if (proposal !== undefined && proposalIn(merger.merged) === undefined) this.#open.delete(state)
+    if (merged !== undefined && proposalIn(merged.held) === undefined) this.#open.delete(state)
     this.#leave(state, (bid) => bid.bidder === bidder && bid.ballot <= ballot, { endsTurn: stage !== 'accept' })
     // The storage shows the commit only after this step.
-    if (state.waiting.length > 0) this.#serveWaiting(state, now, step, proposal && merger.merged)
+    if (state.waiting.length > 0) this.#serveWaiting(state, now, step, merged?.held)
   }
 
   withdraw({ keyspace, key, bidder }: WithdrawUpdate, now: Now, step: Step): void {

@@ -18,7 +18,7 @@ export interface OperationId {
 
 /**
  * Added to the number of a write whose dot was sent before the flush. If the coordinating replica does not know the
- * write, a crash has lost it there, and a retry must not get a second dot (ap/dot-reservation.ts).
+ * write, a crash has lost it there, and a retry must not get a second dot (dots/dot-reservation.ts).
  */
 export const UNFLUSHED: number = 2 ** 52
 

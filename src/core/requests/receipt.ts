@@ -5,7 +5,7 @@
 import { showAsJson } from '../base/inspection.ts'
 import { wallOf } from '../model/records/hybrid-time.ts'
 import type { PreferenceList } from '../model/membership/placement.ts'
-import { count, firstPositions, type ListQuorum } from '../model/quorum/quorum.ts'
+import { count, firstPositions, type ListQuorum, type PositionSet } from '../model/quorum/quorum.ts'
 import type { Names } from '../peers/peers.ts'
 
 /** The part of a receipt that describes what one replica did in the call. */
@@ -43,12 +43,12 @@ export interface ReceiptFacts {
   readonly sloppy: boolean
   /** By id: the fallback replicas that store a hint, and its owner. */
   readonly standIns: Readonly<Record<string, string>>
-  readonly asked: number
+  readonly asked: PositionSet
   /** Positions known to hold the result. */
   readonly current: number
   /** `current`, plus positions for which a hint counted. */
   readonly counted: number
-  readonly stale: number
+  readonly stale: PositionSet
   readonly repaired: number
   readonly tookMs: readonly number[]
   readonly ms: number

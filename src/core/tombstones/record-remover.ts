@@ -15,7 +15,6 @@
  */
 import type { RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Step } from '../protocol/step.ts'
-import type { ErasedDots } from './erased-dots.ts'
 import type { ErasedFloor } from './erased-floor.ts'
 
 export type Removal = 'collected' | 'moved' | 'dropped'
@@ -25,7 +24,8 @@ export type Remove = (records: readonly RecordWrite[], cause: Removal, step: Ste
 
 export interface RemoverParts {
   readonly floor: ErasedFloor
-  readonly dots: ErasedDots
+  /** Notes the dots in records that are about to be removed (dots/erased-dots.ts). */
+  readonly dots: { raise(records: readonly RecordWrite[], cause: { readonly hasMoved: boolean }, step: Step): void }
   /** Whether the keyspace was dropped, and its records are being erased. */
   readonly isErasing: (keyspace: number) => boolean
   /** Called before records leave that have other replicas (quiet-time.ts). */

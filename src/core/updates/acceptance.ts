@@ -6,7 +6,7 @@
  * update takes two round trips. Any other takes three. Sets of replicas are bit masks over their positions.
  */
 import type { PutPlan } from '../ap/put-plan.ts'
-import type { Quorum } from '../model/quorum/quorum.ts'
+import type { Quorum, PositionSet } from '../model/quorum/quorum.ts'
 import { withAllUpTo } from '../model/records/causal-context.ts'
 import { deltaOf } from '../model/records/dotted-record.ts'
 import { committedBallotIn } from '../model/records/proposal.ts'
@@ -62,7 +62,7 @@ export class Acceptance {
   }
 
   /** The positions that are asked after an answer. */
-  next(usable: number): number {
+  next(usable: PositionSet): number {
     if (this.round.isChosen) return usable & ~this.committed & ~this.#told & ~this.#completing
     return usable & ~this.asked
   }

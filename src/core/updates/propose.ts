@@ -1,7 +1,7 @@
 /** The second phase of a round, when anything is out of the ordinary: a refusal, a lost link or an overdue answer (acceptance.ts). */
 import { StoredWrite, type PutPlan } from '../ap/put-plan.ts'
 import type { Outcome } from '../base/errors.ts'
-import { firstPositions, type Quorum } from '../model/quorum/quorum.ts'
+import { firstPositions, type Quorum, type PositionSet } from '../model/quorum/quorum.ts'
 import { resultOf } from '../model/records/proposal.ts'
 import type { UpdateProposal } from '../model/records/record.ts'
 import { STORE_MS } from '../peers/link-estimate.ts'
@@ -102,7 +102,7 @@ export class ProposeOperation extends Operation {
     if (!mayBeChosen) this.fail(PREEMPTED, turn)
   }
 
-  #send(positions: number, turn: Turn): void {
+  #send(positions: PositionSet, turn: Turn): void {
     if (positions === 0 || this.isOutdated) return
     const { id, keyspaceFingerprint: keyspace } = this
     this.asked |= positions

@@ -39,7 +39,7 @@ export interface Asker {
 export interface OwnAsker extends Omit<Asker, 'outbox'> {
   readonly outbox: undefined
   readonly written: Required<WrittenTo>
-  /** Takes a dot that is not on disk yet (core/ap/dot-reservation.ts). */
+  /** Takes a dot that is not on disk yet (core/dots/dot-reservation.ts). */
   readonly unflushed: (answer: Assigned) => void
   /** Whether the key has to be read from the disk, and this turn has no time left for that. */
   readonly mustWait: (keyspace: number, key: string) => boolean

@@ -29,7 +29,7 @@ const MOVED_MS = 20
 const COARSE_MS = 1_000
 const FINE_MS = 10
 
-export class SteadyClock {
+export class MonotonicClock {
   readonly #clocks: SystemClocks
   #sleptMs = 0
   #checkAtMs = -Infinity
@@ -77,7 +77,7 @@ export class SteadyClock {
 
 /** On other systems `performance.now()` includes suspend, or the uptime follows the wall clock. */
 const bootMs = process.platform === 'linux' ? (): number => Math.round(os.uptime() * 1_000) : undefined
-const clock = new SteadyClock({ monoMs: () => performance.now(), wallMs: () => Date.now(), bootMs })
+const clock = new MonotonicClock({ monoMs: () => performance.now(), wallMs: () => Date.now(), bootMs })
 
 /** The lease clock of this process. */
 export function monotonicMs(): number {

@@ -14,12 +14,12 @@ import { matrix } from './matrix/part.ts'
 import { prediction } from './matrix/prediction.ts'
 import { real } from './matrix/real.ts'
 import type { BenchPlan } from './report/options.ts'
-import type { Progress } from './report/progress.ts'
+import type { BenchProgress } from './report/progress.ts'
 import type { Part, Section } from './report/section.ts'
 
 // The command loads these with the suite, which keeps them in one file of the package.
 export { guestPart } from './matrix/guest.ts'
-export { Progress } from './report/progress.ts'
+export { BenchProgress } from './report/progress.ts'
 export { renderEnd, renderSections } from './report/report.ts'
 export { checkWritable, documentOf, pageOf, writeResult } from './report/results.ts'
 
@@ -34,7 +34,7 @@ export const LAST_REPORT_MS = 3_000
 export interface Suite {
   readonly parts: readonly Part[]
   readonly plan: BenchPlan
-  readonly progress: Progress
+  readonly progress: BenchProgress
   /** Called with sections as soon as they are known. */
   readonly onSections: (sections: readonly Section[]) => void
   /** Ends the run, which then reports what it has measured. Its reason is an error that says why. */

@@ -9,20 +9,20 @@ import { isDead } from '../../core/model/records/tombstone.ts'
 import { definitionFingerprint } from '../../core/model/options/keyspace-definition.ts'
 import { dependsOnOwnZone, type Level } from '../../core/model/quorum/level.ts'
 import type { StoredRecord } from '../../core/model/records/record.ts'
-import { Caller, type CallerSurroundings, type CallSetting, type PutOutcome } from './workloads/caller.ts'
+import { SimCaller, type CallerSurroundings, type CallSetting, type PutOutcome } from './workloads/caller.ts'
 import type { Seen } from './workloads/history.ts'
 import { RegisterCaller, type Held } from './workloads/register-caller.ts'
 import type { Retargeting } from './nemesis/retargeting.ts'
-import type { Host } from './world/host.ts'
-import type { Nemesis } from './nemesis/nemesis.ts'
+import type { SimHost } from './world/host.ts'
+import type { SimNemesis } from './nemesis/nemesis.ts'
 import type { RunGuarantees } from './plans/guarantees.ts'
 
 export interface FinaleParts {
   readonly around: CallerSurroundings
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   readonly clients: readonly { readonly isBusy: boolean }[]
-  readonly nemesis: Nemesis
+  readonly nemesis: SimNemesis
   readonly expected: RunGuarantees
   /** The replicas that must work. */
   readonly core: readonly number[]
@@ -60,14 +60,14 @@ const SESSION_MS = 8000
 
 interface Failure {
   readonly what: string
-  readonly host: Host
+  readonly host: SimHost
   readonly why: string
   readonly triesLeft: number
 }
 
 /** How to read and write one key, in either kind of keyspace. */
 interface Usage<State> {
-  readonly host: Host
+  readonly host: SimHost
   readonly key: string
   /** The name of a write. */
   readonly change: string
@@ -91,7 +91,7 @@ export class Finale {
     this.#waitForTarget()
     const healedUs = around.simulator.nowUs
     around.simulator.runFor(SETTLE_MS)
-    const isWorking = ({ config, hasLeft, isWaiting }: Host): boolean => {
+    const isWorking = ({ config, hasLeft, isWaiting }: SimHost): boolean => {
       return config.disk === undefined || (!hasLeft && !isWaiting && core.includes(config.index))
     }
     const working = hosts.filter(isWorking)
@@ -110,7 +110,7 @@ export class Finale {
   }
 
   /** False if the default level is local, and the last replica has left the zone of this host. */
-  #hasQuorums({ config: { keyspace, zone } }: Host): boolean {
+  #hasQuorums({ config: { keyspace, zone } }: SimHost): boolean {
     const { read, write } = keyspace.definition
     const layout = this.#parts.retargeting?.layout
     if (layout === undefined || ![read, write].some(dependsOnOwnZone)) return true
@@ -124,7 +124,7 @@ export class Finale {
   }
 
   /** Waits until all replicas have recovered. */
-  #catchUp(working: readonly Host[]): void {
+  #catchUp(working: readonly SimHost[]): void {
     const { simulator } = this.#parts.around
     simulator.runWhile(() => working.some(({ isLost }) => isLost), CATCH_UP_MS_MAX)
     for (const { config, isLost } of working) {
@@ -135,7 +135,7 @@ export class Finale {
   }
 
   /** Waits until all hints are delivered. */
-  #handOver(working: readonly Host[]): void {
+  #handOver(working: readonly SimHost[]): void {
     const { simulator } = this.#parts.around
     const kept = (): readonly string[] =>
       working.flatMap(({ config }) => (config.disk?.hints() ?? []).map((hint) => `${config.name} for ${hint}`))
@@ -171,7 +171,7 @@ export class Finale {
 
   #records(key: string, holders: readonly number[]): readonly (StoredRecord | undefined)[] {
     return holders.map((index) => {
-      const { config } = this.#parts.hosts[index] as Host
+      const { config } = this.#parts.hosts[index] as SimHost
       return config.disk?.read(definitionFingerprint(config.keyspace.definition), key)
     })
   }
@@ -188,7 +188,7 @@ export class Finale {
     if (this.#underWay > 0) this.problems.push(`after healing, ${this.#underWay} calls never ended`)
   }
 
-  #checkSettled(host: Host, healedUs: number): void {
+  #checkSettled(host: SimHost, healedUs: number): void {
     const { name } = host.config
     if (!host.isReady) this.problems.push(`${name} could not open the keyspace after healing`)
     // Only older calls count, since watchers always make new ones.
@@ -197,7 +197,7 @@ export class Finale {
   }
 
   /** Reads a key of the run, writes it with what was read, and reads it again. */
-  #exercise(host: Host): void {
+  #exercise(host: SimHost): void {
     if (!host.isReady) return
     const { around, random, processes, usesMap } = this.#parts
     const process = processes()
@@ -214,7 +214,7 @@ export class Finale {
       })
       return
     }
-    const caller = new Caller(process, around)
+    const caller = new SimCaller(process, around)
     this.#use<Seen>({
       host,
       key,
@@ -252,7 +252,7 @@ export class Finale {
   }
 
   /** Reads every key at level `all`, then compares the records of all replicas. */
-  #finish(working: readonly Host[]): void {
+  #finish(working: readonly SimHost[]): void {
     const { around, random, expected } = this.#parts
     const hosts = working.filter((host) => host.isReady && (!this.#isCp || this.#hasQuorums(host)))
     if (hosts.length === 0) return
@@ -270,7 +270,7 @@ export class Finale {
     for (const key of around.keys) this.#final(key, expected.holdersOf(key))
   }
 
-  #readAll(key: string, host: Host, triesLeft: number): void {
+  #readAll(key: string, host: SimHost, triesLeft: number): void {
     const { around, processes } = this.#parts
     if (this.#isCp) {
       new RegisterCaller(processes(), processes, around).read(
@@ -287,7 +287,7 @@ export class Finale {
       return
     }
     const how = this.#callSetting(host, 'all')
-    new Caller(processes(), around).get({ how, key, repair: 'blocking', atLeast: undefined }, ({ seen, why }) => {
+    new SimCaller(processes(), around).get({ how, key, repair: 'blocking', atLeast: undefined }, ({ seen, why }) => {
       if (seen !== undefined) this.#underWay--
       else
         this.#again({ what: `a read of ${key} at level all`, host, why, triesLeft }, (left) =>
@@ -310,7 +310,7 @@ export class Finale {
   #final(key: string, holders: readonly number[]): void {
     const { around, hosts } = this.#parts
     for (const index of holders) {
-      const { config } = hosts[index] as Host
+      const { config } = hosts[index] as SimHost
       const record = config.disk?.read(definitionFingerprint(config.keyspace.definition), key)
       around.recorder.final({ replica: config.name, key, value: around.texts.valuesOf(record) })
     }
@@ -332,7 +332,7 @@ export class Finale {
     return this.#parts.hosts[0]?.config.keyspace.definition.mode === 'cp'
   }
 
-  #callSetting(host: Host, level: Level | undefined): CallSetting {
+  #callSetting(host: SimHost, level: Level | undefined): CallSetting {
     return { host, session: undefined, level, timeoutMs: CALL_MS, giveUpMs: 2 * CALL_MS }
   }
 }

@@ -11,7 +11,7 @@ import { play } from '../../../src/tools/bench/matrix/run.ts'
 import { cellNamed } from '../../../src/tools/bench/matrix/selection.ts'
 import type { CellResult } from '../../../src/tools/bench/matrix/tally.ts'
 import { worstCase } from '../../../src/tools/bench/matrix/worst-case.ts'
-import { Progress } from '../../../src/tools/bench/report/progress.ts'
+import { BenchProgress } from '../../../src/tools/bench/report/progress.ts'
 import { runVirtual } from '../../../src/tools/virtual/world.ts'
 import { sharedCli } from '../../support/built-cli.ts'
 import { quorate } from '../../support/cli.ts'
@@ -34,7 +34,7 @@ test("README's table and picture: are what their command prints, and `npm run do
 
 test('the headline, interrupted at once: has the medians of its first setting, and says how few requests they rest on', async () => {
   const scale = { only: ['headline'], quick: false, seed: 1, matrix: {} }
-  const progress = new Progress(new PassThrough() as never)
+  const progress = new BenchProgress(new PassThrough() as never)
   const [section] = await headline.run(scale, progress, { signal: AbortSignal.abort(), show() {} })
   expect(section?.rows.map(({ name, cells }) => [name, cells[0]])).toEqual([['R = 1, W = 1', '<1 / ? ms']])
   expect(section?.notes[0]).toBe('The row "R = 1, W = 1" is unfinished: it has 30 of 1200 requests.')

@@ -8,7 +8,7 @@ import { drive } from '../../../src/tools/bench/matrix/pace.ts'
 import { realSleep, type Cell } from '../../../src/tools/bench/matrix/run.ts'
 import { cellNamed, nameOf, select } from '../../../src/tools/bench/matrix/selection.ts'
 import { callOf } from '../../../src/tools/bench/matrix/settings.ts'
-import { Progress } from '../../../src/tools/bench/report/progress.ts'
+import { BenchProgress } from '../../../src/tools/bench/report/progress.ts'
 import { guestPart, PARTS } from '../../../src/tools/bench/suite.ts'
 import { runVirtual } from '../../../src/tools/virtual/world.ts'
 
@@ -114,7 +114,7 @@ describe('a running cluster', () => {
       for (const name of names) await store.map(name).set('k0000001', name)
       const clients = [await connect({ replicas: urls }), await connect({ replicas: urls })]
       const said: string[] = []
-      const progress = new Progress({ write: (text: string) => said.push(text) } as unknown as NodeJS.WriteStream)
+      const progress = new BenchProgress({ write: (text: string) => said.push(text) } as unknown as NodeJS.WriteStream)
       const plan = planFor('--r 1,2 --w 2 --mode ap,cp --keys 5 --duration 0.5')
       const stop = new AbortController()
       const part = guestPart({ clients, signal: stop.signal })
@@ -142,7 +142,7 @@ describe('a running cluster', () => {
       const cluster = await startLocalCluster({ replicas: 3 })
       const { urls } = cluster
       const clients = [await connect({ replicas: urls }), await connect({ replicas: urls })]
-      const progress = new Progress({ write: () => true } as unknown as NodeJS.WriteStream)
+      const progress = new BenchProgress({ write: () => true } as unknown as NodeJS.WriteStream)
       const part = guestPart({ clients, signal: new AbortController().signal })
       const running = part.run(planFor('--r 1,2 --w 2 --keys 5 --duration 10'), progress)
       await realSleep(6_000)

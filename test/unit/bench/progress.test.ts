@@ -1,12 +1,12 @@
 /** The benchmark shows progress in a log file too. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Progress } from '../../../src/tools/bench/report/progress.ts'
+import { BenchProgress } from '../../../src/tools/bench/report/progress.ts'
 
 test('a long part without a terminal: names a step every half minute', () => {
   const now = vi.spyOn(performance, 'now').mockReturnValue(0)
   onTestFinished(() => now.mockRestore())
   const lines: string[] = []
-  const progress = new Progress({ write: (text: string) => lines.push(text) } as unknown as NodeJS.WriteStream)
+  const progress = new BenchProgress({ write: (text: string) => lines.push(text) } as unknown as NodeJS.WriteStream)
   progress.part('matrix', 8)
   for (let cell = 0; cell < 8; cell++) {
     now.mockReturnValue(cell * 10_000)

@@ -4,6 +4,7 @@ import { NO_BALLOT, type Ballot } from '../../../src/core/base/ballot.ts'
 import { Violation } from '../../../src/core/base/invariant.ts'
 import { Random } from '../../../src/core/base/random.ts'
 import { Voter } from '../../../src/core/model/leases/voter.ts'
+import type { ClusterLayout, PassedActor } from '../../../src/core/model/membership/layout.ts'
 import { adopt } from '../../../src/core/model/membership/membership.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../../src/core/model/options/keyspace-definition.ts'
 import { checkBallots, EMPTY_REGISTER } from '../../../src/core/model/paxos/acceptor.ts'
@@ -15,6 +16,7 @@ import type { DottedRecord, RegisterRecord, StoredRecord } from '../../../src/co
 import type { LocalMessage, Assign, ToReplica } from '../../../src/core/protocol/message.ts'
 import { Step } from '../../../src/core/protocol/step.ts'
 import { successorOf } from '../../../src/core/reconfiguration/plan.ts'
+import { checkedSuccessor } from '../../../src/core/reconfiguration/successor-rules.ts'
 import { AcceptorRecovery } from '../../../src/core/recovery/acceptor-recovery.ts'
 import { Keyspaces } from '../../../src/core/registry/registered-keyspaces.ts'
 import { ErasedFloor } from '../../../src/core/tombstones/erased-floor.ts'
@@ -163,6 +165,37 @@ describe('layouts', () => {
     const moved = { ...first, now: next }
     expect(successorOf({ ...first, next, jointSince: 0 }, moved)).toEqual({ ...moved, number: 1 })
     expect(violation(() => successorOf({ ...first, next }, moved))).toBe('roles change only by way of joint quorums')
+  })
+
+  test('a second heir of an actor: is a violation, unless the first has passed it on', () => {
+    const { layout } = new Bench().membership
+    const members = layout.members.map((member, at) => ({ ...member, incarnation: 10 + at }))
+    const listing = (...list: PassedActor[]): ClusterLayout => ({ ...layout, members, actors: { lossIn: 0, list } })
+    const free = { actor: 99, floor: 5, from: 1 }
+    const named = { ...free, heir: 10 }
+    const after = (before: PassedActor, ...later: PassedActor[]): string =>
+      violation(() => checkedSuccessor(listing(before), listing(...later)))
+
+    expect([after(free, named), after(named, named), after(named, { ...free, from: 10 })]).toEqual(
+      Array(3).fill('none'),
+    )
+    const second = { ...free, heir: 11 }
+    expect([after(named, second), after(named, free), after(free, named, second)]).toEqual(
+      Array(3).fill('an actor has at most one heir'),
+    )
+  })
+
+  test("a holder's new zone: is a violation, except at the end of a move or alone", () => {
+    const { layout } = new Bench().membership
+    const members = layout.members.map((member) => ({ ...member, zone: 'east' }))
+    const next = { ...layout.now }
+    const alone = { ...layout, now: { ...layout.now, holders: [0], voters: [0] } }
+
+    expect(violation(() => checkedSuccessor({ ...layout, next }, { ...layout, now: next, members }))).toBe('none')
+    expect(violation(() => checkedSuccessor(alone, { ...alone, members }))).toBe('none')
+    for (const before of [layout, { ...layout, next }]) {
+      expect(violation(() => checkedSuccessor(before, { ...before, members }))).toMatch(/zone changes only by a move/)
+    }
   })
 })
 

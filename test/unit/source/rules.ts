@@ -23,7 +23,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   '': 'core runtime api adapters http . tools cli',
   core:
     'base model protocol peers requests elections hints tombstones registry watch recovery anti-entropy registers ' +
-    'reconfiguration reports fleet ap advice offers upgrade updates leader fast-path coordinator replica',
+    'reconfiguration dots reports fleet ap advice offers upgrade updates leader fast-path coordinator replica',
   'core/model': 'quorum records datatypes options membership hash-tree leases paxos',
   runtime: 'system upgrade codec telemetry transport storage access links fast-path membership . calls',
   'runtime/storage': '. memory disk',

@@ -3,7 +3,7 @@
  *
  * A value is a state that can be merged with any other state of the key. The coordinating replica merges the states of
  * its siblings, applies the change, and stores the result in their place. So a key usually has one sibling, and at most
- * one for each replica. Each write has one dot however often it is retried (ap/dot-assigner.ts), so each change counts
+ * one for each replica. Each write has one dot however often it is retried (dots/dot-assigner.ts), so each change counts
  * once. The other replicas only store and merge records.
  *
  * Invariant: a write's context includes a dot only if the write's state includes that dot's effect. A change that has

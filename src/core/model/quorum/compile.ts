@@ -9,7 +9,7 @@ import { dual, namesOf, type Expression } from './expression.ts'
 import { fewest } from './fewest.ts'
 import { maskNode, metBy, sizeOf, type MaskNode } from './mask-node.ts'
 import { printExpression } from './print-expression.ts'
-import { CountQuorum, firstPositions, type ListQuorum } from './quorum.ts'
+import { CountQuorum, firstPositions, type ListQuorum, type PositionSet } from './quorum.ts'
 
 export interface CompileOptions {
   /** The name at each position, at most 31. */
@@ -96,7 +96,7 @@ const NOT_MET = 2
 class CachedQuorum extends WalkedQuorum {
   readonly #sets = new Uint8Array(2 ** CACHED_POSITIONS_MAX)
 
-  override met(mask: number): boolean {
+  override met(mask: PositionSet): boolean {
     const replicas = mask & (this.#sets.length - 1)
     const known = this.#sets[replicas]
     if (known === MET || known === NOT_MET) return known === MET

@@ -1,7 +1,7 @@
 /** Expressions over positions instead of names, which are evaluated on bit masks. */
 import { invalid } from '../../base/errors.ts'
 import { namesOf, normalised, type Expression } from './expression.ts'
-import { count, POSITIONS_MAX } from './quorum.ts'
+import { count, POSITIONS_MAX, type PositionSet } from './quorum.ts'
 
 /** A threshold, or a name as a threshold of one position. */
 export interface MaskNode {
@@ -65,7 +65,7 @@ export function maskNode(expression: Expression, positions: Positions): MaskNode
 }
 
 /** Whether the positions form a quorum. Allocates nothing, since it runs for every answer of every call. */
-export function metBy(node: MaskNode, set: number): boolean {
+export function metBy(node: MaskNode, set: PositionSet): boolean {
   if (node.exact) return (set & node.ones) === node.ones
   let missing = node.required - count(set & node.ones)
   if (missing <= 0) return true
@@ -80,7 +80,7 @@ export function metBy(node: MaskNode, set: number): boolean {
 }
 
 /** Removes positions that the quorum does not need, the highest first. */
-export function shrunk(node: MaskNode, set: number): number {
+export function shrunk(node: MaskNode, set: PositionSet): number {
   for (let rest = set; rest !== 0;) {
     const bit = 1 << (31 - Math.clz32(rest))
     rest &= ~bit

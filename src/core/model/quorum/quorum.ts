@@ -5,6 +5,9 @@
  * a decision takes a few machine instructions. A count is only one kind of quorum.
  */
 
+/** A set of positions in one preference list, as a bit mask. Combined with `|`, `&` and `~`. */
+export type PositionSet = number
+
 /** The maximum number of positions: the bits of a JavaScript integer without its sign. */
 export const POSITIONS_MAX = 31
 
@@ -13,19 +16,19 @@ export interface Quorum {
   /** The minimum number of replicas in a quorum. A lower bound for expressions that are too hard to compute. */
   readonly required: number
   /** Whether the replicas of the mask form a quorum. */
-  met(replicas: number): boolean
+  met(replicas: PositionSet): boolean
   /** A description for error messages and receipts. */
   readonly text: string
   /** Whether it depends on which replicas answer, and not only on their number. */
   readonly names?: boolean
   /** The positions that count. All of them if omitted. */
-  readonly members?: number
+  readonly members?: PositionSet
 }
 
 /** A quorum over one preference list. */
 export interface ListQuorum extends Quorum {
   /** The positions that count. Others make no difference. */
-  readonly members: number
+  readonly members: PositionSet
   /**
    * The number of these replicas, whichever they are, that can be lost while the rest still form a quorum; -1 if they
    * form none. A lower bound for expressions that are too hard to compute.
@@ -34,7 +37,7 @@ export interface ListQuorum extends Quorum {
 }
 
 /** The number of set bits. */
-export function count(mask: number): number {
+export function count(mask: PositionSet): number {
   mask -= (mask >>> 1) & 0x55555555
   mask = (mask & 0x33333333) + ((mask >>> 2) & 0x33333333)
   return Math.imul((mask + (mask >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24
@@ -54,15 +57,15 @@ export function majorityOf(n: number): number {
 export class CountQuorum implements ListQuorum {
   readonly required: number
   readonly text: string
-  readonly members: number
+  readonly members: PositionSet
 
-  constructor(required: number, members: number, text: string = `${required} of ${count(members)}`) {
+  constructor(required: number, members: PositionSet, text: string = `${required} of ${count(members)}`) {
     this.required = required
     this.text = text
     this.members = members
   }
 
-  met(replicas: number): boolean {
+  met(replicas: PositionSet): boolean {
     return count(replicas & this.members) >= this.required
   }
 

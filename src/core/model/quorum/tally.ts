@@ -3,12 +3,12 @@
  *
  * The three states follow etcd-io/raft's `VoteResult`: an operation ends as soon as its result is decided.
  */
-import type { Quorum } from './quorum.ts'
+import type { Quorum, PositionSet } from './quorum.ts'
 
 export type Tally = 'won' | 'pending' | 'lost'
 
 /** The state of a quorum after `answered` have answered, while those in `possible` have answered or still can. */
-export function tally(quorum: Quorum, sets: { readonly answered: number; readonly possible: number }): Tally {
+export function tally(quorum: Quorum, sets: { readonly answered: PositionSet; readonly possible: PositionSet }): Tally {
   if (quorum.met(sets.answered)) return 'won'
   return quorum.met(sets.answered | sets.possible) ? 'pending' : 'lost'
 }

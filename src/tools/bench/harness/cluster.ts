@@ -48,7 +48,7 @@ process.on('exit', () => {
   for (const directory of directories) rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
 })
 
-export class Cluster {
+export class BenchCluster {
   /** The node in this process, where one is embedded. */
   readonly node: Node | undefined
   readonly #children: Map<string, Child>
@@ -143,7 +143,7 @@ function replicaProcess(id: string): Child {
 }
 
 /** Starts the replicas and waits until an embedded node, if there is one, sees the others. */
-export async function startCluster(options: ClusterOptions): Promise<Cluster> {
+export async function startCluster(options: ClusterOptions): Promise<BenchCluster> {
   const { storage, ids = IDS, embedded = false, faulty = false, bare = false, exchangeMs, timing } = options
   const directory = storage === 'durable' ? await temporaryDirectory() : undefined
   const dataDirOf = (id: string): string | undefined => directory && path.join(directory, id)
@@ -172,7 +172,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   }
   await Promise.all([...children.values()].map((child) => child.ask({ kind: 'dial', urls })))
   if (node !== undefined) await seesAll(node)
-  return new Cluster({ node, children, questionOf, urls, directory })
+  return new BenchCluster({ node, children, questionOf, urls, directory })
 }
 
 /** Waits until a coordinator reaches every replica, and with `inSync` until none of them refuses requests. */

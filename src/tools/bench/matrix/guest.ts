@@ -8,7 +8,7 @@ import { errorFrom } from '../../../core/base/shape.ts'
 import { QuorateError, type Client } from '../../../index.ts'
 import { localStation } from '../harness/station.ts'
 import { CLUSTER_PART, GUEST_PACE } from '../report/options.ts'
-import type { Progress } from '../report/progress.ts'
+import type { BenchProgress } from '../report/progress.ts'
 import type { Part, Scale, Section } from '../report/section.ts'
 import { comparedSections, comparisonsOf } from './comparison.ts'
 import { play, realSleep, type Cell, type Observed } from './run.ts'
@@ -42,7 +42,7 @@ export function guestPart(visit: Visit): Part {
   }
 }
 
-async function measure(visit: Visit, scale: Scale, progress: Progress): Promise<Section[]> {
+async function measure(visit: Visit, scale: Scale, progress: BenchProgress): Promise<Section[]> {
   const {
     seed,
     quick,

@@ -9,7 +9,7 @@ import { checkNoLostWrites } from '../../check/ap/lost-writes.ts'
 import { registersOf } from '../../check/registers/register-operations.ts'
 import { checkSessions } from '../../check/ap/sessions.ts'
 import { noteMissed } from '../../check/ap/staleness.ts'
-import { Findings } from '../../check/history/verdict.ts'
+import { CheckerFindings } from '../../check/history/verdict.ts'
 import { LOADED, type Observed } from './run.ts'
 import { asApHistory, asRegisterHistory } from './translate.ts'
 
@@ -80,7 +80,7 @@ export function measure(
 function checkRegisters(history: History | undefined): Linearizability {
   if (history === undefined) return 'siblings'
   let verdict: Linearizability = 'yes'
-  for (const { operations } of registersOf(history, new Findings())) {
+  for (const { operations } of registersOf(history, new CheckerFindings())) {
     const { kind } = linearize({ operations, settling: false, workMax: WORK_MAX }).finding
     if (kind === 'stuck') return 'no'
     if (kind === 'undecided') verdict = 'undecided'

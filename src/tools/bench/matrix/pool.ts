@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os'
 import { onAbort } from '../../../runtime/system/abort-signals.ts'
 import { runInPool } from '../../processes/pool.ts'
-import type { Progress } from '../report/progress.ts'
+import type { BenchProgress } from '../report/progress.ts'
 import type { CellQuestion, MatrixQuestion } from './cell-process.ts'
 import { callsOf, type Cell } from './run.ts'
 import { nameOf } from './selection.ts'
@@ -50,7 +50,7 @@ export interface Job extends Pick<CellQuestion, 'wanted' | 'extra' | 'firstSeed'
 }
 
 export interface Playing {
-  readonly progress: Progress
+  readonly progress: BenchProgress
   readonly signal?: AbortSignal | undefined
   /** Called whenever a cell has ended, with all results so far. */
   readonly onResult?: (results: readonly (CellResult | undefined)[]) => void

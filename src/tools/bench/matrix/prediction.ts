@@ -4,7 +4,7 @@
  */
 import { predict, type Latencies, type Prediction } from '../../predict/index.ts'
 import type { Plot, PlotSeries } from '../report/plot.ts'
-import type { Progress } from '../report/progress.ts'
+import type { BenchProgress } from '../report/progress.ts'
 import { GOAL_COLUMNS, goalRow, type Part, type Row, type Scale, type Section } from '../report/section.ts'
 import type { Freshness, LegTrials } from './freshness.ts'
 import { validate, type Injection, type Validated } from './injected.ts'
@@ -47,7 +47,11 @@ function errorOf(measured: readonly number[], predicted: readonly number[]): num
   return Math.sqrt(square / measured.length)
 }
 
-async function inVirtualTime({ quick, seed }: Scale, extra: readonly Profile[], progress: Progress): Promise<Section> {
+async function inVirtualTime(
+  { quick, seed }: Scale,
+  extra: readonly Profile[],
+  progress: BenchProgress,
+): Promise<Section> {
   const fitted = quick ? FITTED.slice(1, 2) : FITTED
   const profiles = [...PROFILES.filter(({ name }) => fitted.includes(name)), ...extra]
   const cells = profiles.flatMap((profile) =>
@@ -153,7 +157,7 @@ function freshPlot(name: string, points: readonly Curve[]): Plot {
   }
 }
 
-async function onCluster({ quick, seed }: Scale, progress: Progress): Promise<Section> {
+async function onCluster({ quick, seed }: Scale, progress: BenchProgress): Promise<Section> {
   const cells: { readonly injection: Injection; readonly validated: Validated }[] = []
   for (const [r, w] of quick ? SETTINGS.slice(0, 1) : SETTINGS) {
     progress.step(`a running cluster with injected delays, R = ${r}, W = ${w}`)

@@ -3,7 +3,7 @@
  */
 import { UsageError } from '../../../api/service/environment.ts'
 import { connect, type Client } from '../../../index.ts'
-import { seesAll, startCluster, type Cluster } from '../harness/cluster.ts'
+import { seesAll, startCluster, type BenchCluster } from '../harness/cluster.ts'
 import { localStation, remoteStation, TIMING, type Station } from '../harness/station.ts'
 import { chosenFor, USUAL_PACE } from '../report/options.ts'
 import type { Part, Scale } from '../report/section.ts'
@@ -167,12 +167,12 @@ async function playReal(cell: Cell, { seed, quick, victims, signal }: RealRun): 
  * a proxy that can drop everything. The smaller side has the victims and the first client.
  */
 class Faults {
-  readonly #cluster: Cluster
+  readonly #cluster: BenchCluster
   readonly #victims: readonly string[]
   readonly #proxies: DelayingProxy[] = []
   readonly #clients: Client[] = []
 
-  constructor(cluster: Cluster, victims: readonly string[]) {
+  constructor(cluster: BenchCluster, victims: readonly string[]) {
     this.#cluster = cluster
     this.#victims = victims
   }

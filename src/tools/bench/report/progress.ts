@@ -10,7 +10,7 @@ import { styleText } from 'node:util'
 const LONG_MS = 10_000
 const QUIET_MS = 30_000
 
-export class Progress {
+export class BenchProgress {
   readonly #stream: NodeJS.WriteStream
   readonly #startedAt = performance.now()
   #loggedAt = this.#startedAt

@@ -3,7 +3,7 @@
  */
 import type { Bars } from './bars.ts'
 import type { Plot } from './plot.ts'
-import type { Progress } from './progress.ts'
+import type { BenchProgress } from './progress.ts'
 
 /** The settings that flags describe: every combination of these. */
 export interface Question {
@@ -158,7 +158,7 @@ export interface Part {
   readonly byDefault?: true
   /** About how long it will take on this machine, if that can be told. */
   estimateMs?(scale: Scale): Promise<number>
-  run(scale: Scale, progress: Progress, watcher?: Watcher): Promise<Section[]>
+  run(scale: Scale, progress: BenchProgress, watcher?: Watcher): Promise<Section[]>
 }
 
 /** The user who waits for a part. */

@@ -2,7 +2,7 @@
 import type { History } from '../history/history.ts'
 import { indexOf, nameOf, titleOf, valuesOf, type HistoryIndex, type JudgeOptions } from './history-index.ts'
 import type { Answer, KeyHistory } from './key-history.ts'
-import { Findings, type Verdict } from '../history/verdict.ts'
+import { CheckerFindings, type Verdict } from '../history/verdict.ts'
 
 /**
  * Every value shown by a get or a final was put under that key, by a put that began before the answer was there and
@@ -10,7 +10,7 @@ import { Findings, type Verdict } from '../history/verdict.ts'
  */
 export function checkNoInvented(history: History | HistoryIndex, options?: JudgeOptions): Verdict {
   const index = indexOf(history, options)
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   for (const key of index.keys) {
     for (const answer of key.answers) {
       findings.count(answer.values.length)
@@ -41,7 +41,7 @@ function originProblem(key: KeyHistory, answer: Answer, value: string): string |
  */
 export function checkNoDominated(history: History | HistoryIndex, options?: JudgeOptions): Verdict {
   const index = indexOf(history, options)
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   const lww = index.conflicts === 'lww'
   for (const key of index.keys) {
     for (const answer of key.answers) {
@@ -59,7 +59,11 @@ export function checkNoDominated(history: History | HistoryIndex, options?: Judg
   return findings.verdict()
 }
 
-function reportDominated(at: { readonly key: KeyHistory; readonly answer: Answer; readonly findings: Findings }): void {
+function reportDominated(at: {
+  readonly key: KeyHistory
+  readonly answer: Answer
+  readonly findings: CheckerFindings
+}): void {
   const { key, answer, findings } = at
   for (const earlier of answer.ids) {
     const later = answer.ids.find((id) => key.saw(id, earlier))

@@ -4,7 +4,7 @@ import { indexOf, nameOf, titleOf, valuesOf, type HistoryIndex, type JudgeOption
 import type { Answer, KeyHistory } from './key-history.ts'
 import { knowledgeOf, type Knowledge } from './knowledge.ts'
 import { anyAck, play, strictAck } from './timeline.ts'
-import { Findings, type Verdict } from '../history/verdict.ts'
+import { CheckerFindings, type Verdict } from '../history/verdict.ts'
 
 /**
  * Siblings: every final of a key shows every acknowledged put, or something that saw it, unless a delete that saw it
@@ -19,7 +19,7 @@ import { Findings, type Verdict } from '../history/verdict.ts'
  */
 export function checkNoLostWrites(history: History | HistoryIndex, options?: JudgeOptions): Verdict {
   const index = indexOf(history, options)
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   for (const key of index.keys) {
     const acknowledged = knowledgeOfAcknowledged(index, key)
     if (acknowledged.isEmpty) continue
@@ -42,7 +42,7 @@ export function checkNoLostWrites(history: History | HistoryIndex, options?: Jud
  */
 export function checkNoResurrection(history: History | HistoryIndex, options?: JudgeOptions): Verdict {
   const index = indexOf(history, options)
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   for (const key of index.keys) {
     const judge = (knowledge: Knowledge, answer: Answer): void => {
       if (knowledge.isEmpty) return

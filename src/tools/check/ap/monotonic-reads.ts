@@ -8,12 +8,12 @@ import { BitSet } from './bit-set.ts'
 import { nameOf, titleOf, valuesOf, type HistoryIndex } from './history-index.ts'
 import type { Answer, KeyHistory, Write } from './key-history.ts'
 import { knowledgeOf, type Knowledge } from './knowledge.ts'
-import type { Findings } from '../history/verdict.ts'
+import type { CheckerFindings } from '../history/verdict.ts'
 
 export interface MonotonicReadsParts {
   readonly index: HistoryIndex
   readonly key: KeyHistory
-  readonly findings: Findings
+  readonly findings: CheckerFindings
   readonly rules: { readonly backwards: string; readonly risen: string }
 }
 

@@ -6,12 +6,12 @@ import { BitSet } from './bit-set.ts'
 import { nameOf, titleOf, valuesOf, type HistoryIndex } from './history-index.ts'
 import type { Answer, KeyHistory, Write } from './key-history.ts'
 import { anyAck, play, strictAck } from './timeline.ts'
-import type { Findings } from '../history/verdict.ts'
+import type { CheckerFindings } from '../history/verdict.ts'
 
 export interface WriteOrderCase {
   readonly index: HistoryIndex
   readonly key: KeyHistory
-  readonly findings: Findings
+  readonly findings: CheckerFindings
   /** `mw`: the session's acknowledged writes come first. `wfr`: what it had read comes first. */
   readonly rule: 'mw' | 'wfr'
   /** Whether the session's reads hold its acknowledged writes, so that `lww` shows it what won over them at once. */

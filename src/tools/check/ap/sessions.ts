@@ -13,7 +13,7 @@ import { knowledgeOf } from './knowledge.ts'
 import { MonotonicReads } from './monotonic-reads.ts'
 import { checkWriteOrder } from './session-writes.ts'
 import { anyAck, play } from './timeline.ts'
-import { Findings, type Verdict } from '../history/verdict.ts'
+import { CheckerFindings, type Verdict } from '../history/verdict.ts'
 
 /** The reads and writes of one key that one session made. */
 interface SessionPart {
@@ -35,7 +35,7 @@ interface SessionPart {
  */
 export function checkSessions(history: History | HistoryIndex, options?: JudgeOptions): Verdict {
   const index = indexOf(history, options)
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   for (const key of index.keys) {
     for (const [session, part] of partsOf(key)) {
       const promised = index.sessions.get(session)
@@ -62,7 +62,7 @@ interface SessionCase {
   readonly key: KeyHistory
   readonly part: SessionPart
   readonly promised: ReadonlySet<Guarantee>
-  readonly findings: Findings
+  readonly findings: CheckerFindings
 }
 
 function checkSession(session: SessionCase): void {

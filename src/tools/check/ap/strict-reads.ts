@@ -8,7 +8,7 @@ import type { Answer } from './key-history.ts'
 import { knowledgeOf } from './knowledge.ts'
 import { MonotonicReads } from './monotonic-reads.ts'
 import { play, strictAck } from './timeline.ts'
-import { Findings, type Verdict } from '../history/verdict.ts'
+import { CheckerFindings, type Verdict } from '../history/verdict.ts'
 
 const isStrict = (get: Answer): boolean => get.strict
 
@@ -19,7 +19,7 @@ const isStrict = (get: Answer): boolean => get.strict
  */
 export function checkStrictRegular(history: History | HistoryIndex, options?: JudgeOptions): Verdict {
   const index = indexOf(history, options)
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   for (const key of index.keys) {
     const acknowledged = knowledgeOf(index, key)
     const judge = (read: Answer): void => {
@@ -47,7 +47,7 @@ export function checkStrictRegular(history: History | HistoryIndex, options?: Ju
  */
 export function checkMonotonic(history: History | HistoryIndex, options?: JudgeOptions): Verdict {
   const index = indexOf(history, options)
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   for (const key of index.keys) {
     const reads = new MonotonicReads({ index, key, findings, rules: { backwards: 'backwards', risen: 'risen' } })
     const cast = { reads: key.gets.filter(isStrict), writes: key.writes, ackRankOf: strictAck }

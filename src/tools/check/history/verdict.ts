@@ -20,7 +20,7 @@ export interface Verdict {
 }
 
 /** Collects a checker's results. */
-export class Findings {
+export class CheckerFindings {
   readonly #violations: Violation[] = []
   #checked = 0
 

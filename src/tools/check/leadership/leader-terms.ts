@@ -4,12 +4,12 @@
  */
 import type { AckLine, GroupLine, LeaderLine, LocalReadLine, VotedLine } from '../history/leadership-lines.ts'
 import { inOrderOf, type Numbered } from '../history/numbered.ts'
-import type { Findings } from '../history/verdict.ts'
+import type { CheckerFindings } from '../history/verdict.ts'
 
 export interface Group {
   readonly group: string
   readonly lines: readonly Numbered<GroupLine>[]
-  readonly findings: Findings
+  readonly findings: CheckerFindings
 }
 
 /** A leader's answer. */

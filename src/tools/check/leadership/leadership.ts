@@ -4,7 +4,7 @@ import { checkGroup } from './leader-terms.ts'
 import type { GroupLine, LockLine } from '../history/leadership-lines.ts'
 import { checkLock } from './lock-tokens.ts'
 import { numberOf, type Numbered } from '../history/numbered.ts'
-import { Findings, type Verdict } from '../history/verdict.ts'
+import { CheckerFindings, type Verdict } from '../history/verdict.ts'
 
 export interface LeadershipOptions {
   /**
@@ -56,7 +56,7 @@ const MINUTE_MS = 60_000
  * `checked` counts lines that could be compared with an earlier one.
  */
 export function checkLeadership(history: History, options: LeadershipOptions = {}): LeadershipVerdict {
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   const groups = new Map<string, Numbered<GroupLine>[]>()
   const locks = new Map<string, Numbered<LockLine>[]>()
   for (const [at, line] of history.entries()) {

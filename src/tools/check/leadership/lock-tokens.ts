@@ -1,12 +1,12 @@
 /** The rules about a lock: tokens that only rise, a resource that lets no lower one in, and one holder at a time. */
 import type { GrantedLine, LockLine } from '../history/leadership-lines.ts'
 import { inOrderOf, type Numbered } from '../history/numbered.ts'
-import type { Findings } from '../history/verdict.ts'
+import type { CheckerFindings } from '../history/verdict.ts'
 
 export interface Lock {
   readonly lock: string
   readonly lines: readonly Numbered<LockLine>[]
-  readonly findings: Findings
+  readonly findings: CheckerFindings
   /** Whether one holder at a time was promised. */
   readonly exclusive: boolean
 }

@@ -4,7 +4,7 @@ import { linearize, type Finding, type SearchOptions } from './linearization.ts'
 import { changes, registersOf, type Register, type RegisterOperation } from './register-operations.ts'
 import { hasWitness } from './witness.ts'
 import type { RegisterValue } from '../history/register-lines.ts'
-import { Findings, type Verdict, type Violation } from '../history/verdict.ts'
+import { CheckerFindings, type Verdict, type Violation } from '../history/verdict.ts'
 
 export interface LinearizableOptions {
   /**
@@ -56,7 +56,7 @@ export function checkSettled(history: History, options: LinearizableOptions = {}
 type Allowance = Omit<SearchOptions, 'operations'>
 
 function check(history: History, settling: boolean, options: LinearizableOptions): LinearizableVerdict {
-  const findings = new Findings()
+  const findings = new CheckerFindings()
   const undecided: string[] = []
   for (const register of registersOf(history, findings)) {
     const { key, operations, values } = register

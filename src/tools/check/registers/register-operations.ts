@@ -2,7 +2,7 @@
 import type { History } from '../history/history.ts'
 import { pairsOf, refused, type Pair, type RegisterCompletion, type RegisterInvoke } from '../history/pairs.ts'
 import type { RegisterValue } from '../history/register-lines.ts'
-import type { Findings } from '../history/verdict.ts'
+import type { CheckerFindings } from '../history/verdict.ts'
 
 /**
  * The effect of an operation, with values as numbers of a `ValueTable`. `read` and `mismatch` (a failed compare) are
@@ -95,7 +95,7 @@ type Attempt = Pair<RegisterInvoke, RegisterCompletion>
  * All registers of a history. An operation that contradicts itself, by being refused after it was acknowledged, goes to
  * `findings` as rule `retry`.
  */
-export function registersOf(history: History, findings: Findings): Register[] {
+export function registersOf(history: History, findings: CheckerFindings): Register[] {
   const byKey = new Map<string, Map<unknown, Attempt[]>>()
   for (const pair of pairsOf(history).registers) {
     const { line } = pair.invoke
@@ -117,7 +117,7 @@ interface Attempts {
   /** The attempts of one operation, by start. */
   readonly attempts: readonly Attempt[]
   readonly values: ValueTable
-  readonly findings: Findings
+  readonly findings: CheckerFindings
 }
 
 /** Reduces the attempts of one operation to at most one change, and any number of observations. */

@@ -1,6 +1,6 @@
 /** Injects the faults of a run, and heals them. */
 import type { CutFault, CrashFault, Fault, NemesisPlan } from '../plans/faults.ts'
-import type { Host, HostWatcher } from '../world/host.ts'
+import type { SimHost, HostWatcher } from '../world/host.ts'
 import type { Link, Network } from '../world/network.ts'
 import type { Replacing } from './replacing.ts'
 import type { Simulator } from '../world/simulator.ts'
@@ -8,7 +8,7 @@ import type { Simulator } from '../world/simulator.ts'
 export interface NemesisParts {
   readonly simulator: Simulator
   readonly network: Network
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   /** Present if replicas can be replaced. */
   readonly replacing?: Replacing | undefined
   readonly plan: NemesisPlan
@@ -27,7 +27,7 @@ const NOTICE_MS = 2
 /** Ends a fault. Idempotent. */
 type Undo = () => void
 
-export class Nemesis implements HostWatcher {
+export class SimNemesis implements HostWatcher {
   /** The number of faults so far. */
   begun = 0
   /** The number of disks replaced by an older copy. */
@@ -37,7 +37,7 @@ export class Nemesis implements HostWatcher {
   readonly #parts: NemesisParts
   readonly #undo = new Set<Undo>()
   /** Hosts that stay down or paused permanently. */
-  readonly #lost = new Set<Host>()
+  readonly #lost = new Set<SimHost>()
   #isHealed = false
 
   constructor(parts: NemesisParts) {
@@ -99,7 +99,7 @@ export class Nemesis implements HostWatcher {
     if (fault.kind === 'cut') return this.#cut(fault)
     if (fault.kind === 'reset') return this.#reportDown([fault.link])
     if (fault.kind === 'replace') return this.#parts.replacing?.begin(fault)
-    const host = hosts[fault.host] as Host
+    const host = hosts[fault.host] as SimHost
     const { clock } = host.config
     switch (fault.kind) {
       case 'crash':
@@ -129,7 +129,7 @@ export class Nemesis implements HostWatcher {
     return () => set(healthy)
   }
 
-  #rate(faulty: number, host: Host): Undo {
+  #rate(faulty: number, host: SimHost): Undo {
     const { simulator } = this.#parts
     const { clock } = host.config
     const aheadMs = clock.offsetMs(simulator.nowUs)
@@ -165,7 +165,7 @@ export class Nemesis implements HostWatcher {
     }
   }
 
-  #crash(fault: CrashFault, host: Host): undefined {
+  #crash(fault: CrashFault, host: SimHost): undefined {
     const { forMs, moment, wipes, copiedMs, permanent = false } = fault
     const { simulator } = this.#parts
     if (wipes && copiedMs !== undefined) return this.#copy(copiedMs, fault, host)
@@ -186,7 +186,7 @@ export class Nemesis implements HostWatcher {
     simulator.after(MOMENT_MS_MAX + forMs, () => this.#restart(host))
   }
 
-  #mayLose(host: Host): boolean {
+  #mayLose(host: SimHost): boolean {
     const { hosts, replacing, lossesMax, forgetfulMax = Infinity } = this.#parts
     if (replacing?.isUnderWay === true) return false
     const others = hosts.filter((other) => other !== host)
@@ -198,7 +198,7 @@ export class Nemesis implements HostWatcher {
    * Replaces the disk by an older copy, if all other replicas know a later boot counter. A replica that was cut off has
    * announced none.
    */
-  #copy(copiedMs: number, { forMs }: CrashFault, host: Host): undefined {
+  #copy(copiedMs: number, { forMs }: CrashFault, host: SimHost): undefined {
     const { simulator, hosts } = this.#parts
     const copy = host.config.disk?.copy()
     if (copy === undefined || host.isLost) return
@@ -218,20 +218,20 @@ export class Nemesis implements HostWatcher {
     })
   }
 
-  #restart(host: Host): void {
+  #restart(host: SimHost): void {
     if (!host.isUp && !this.#lost.has(host)) host.start()
   }
 
   /** Called by the hosts. The connections of a crashed process are closed, and established again after its restart. */
-  crashed(host: Host): void {
+  crashed(host: SimHost): void {
     if (this.#parts.plan.crashesAreTold) this.#reportToAll(host, false)
   }
 
-  started(host: Host): void {
+  started(host: SimHost): void {
     if (this.#parts.plan.crashesAreTold) this.#reportToAll(host, true)
   }
 
-  #reportToAll(host: Host, up: boolean): void {
+  #reportToAll(host: SimHost, up: boolean): void {
     const { index } = host.config
     if (!this.#isReplica(index)) return
     const { hosts, simulator } = this.#parts

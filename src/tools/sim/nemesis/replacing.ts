@@ -14,7 +14,7 @@ import { isReplacementKnown } from '../../../core/reconfiguration/replacement-qu
 import { NodeClock } from '../world/clocks.ts'
 import { SimDisk } from '../world/disk.ts'
 import type { ReplaceFault } from '../plans/faults.ts'
-import { Host } from '../world/host.ts'
+import { SimHost } from '../world/host.ts'
 import type { Link, Network } from '../world/network.ts'
 import type { AddressBook } from '../world/address-book.ts'
 import type { Simulator } from '../world/simulator.ts'
@@ -26,7 +26,7 @@ export interface ReplacingParts {
   readonly random: Random
   readonly addressBook: AddressBook
   /** A successor replaces its predecessor in this array. */
-  readonly hosts: Host[]
+  readonly hosts: SimHost[]
   /** The addresses that are free for new processes. */
   readonly addresses: number[]
   /** Whether replicas vote for leaders. A new process begins to vote long after it begins to serve. */
@@ -37,7 +37,7 @@ const ASK_MS = 200
 
 export class Replacing {
   /** The processes that were replaced. */
-  readonly former: Host[] = []
+  readonly former: SimHost[] = []
   /** Replicas whose new process has not started. */
   readonly #pending = new Set<number>()
   readonly #parts: ReplacingParts
@@ -54,10 +54,10 @@ export class Replacing {
   /** Whether any replica can be replaced now, which requires that all are in sync. */
   get isPossible(): boolean {
     const { hosts, hasElections } = this.#parts
-    const isInSync = (host: Host): boolean => {
+    const isInSync = (host: SimHost): boolean => {
       return host.isUp && !host.isLost && !host.isNewAcceptor && !(hasElections && host.votesAreLost)
     }
-    const isFree = (host: Host): boolean =>
+    const isFree = (host: SimHost): boolean =>
       host.config.disk === undefined || host.isWaiting || (host.hasLeft && !host.isMissed) || isInSync(host)
     return !this.isUnderWay && hosts.every(isFree)
   }
@@ -70,11 +70,11 @@ export class Replacing {
   /** Returns the function that ends the fault. */
   begin({ host: index, beside, isKilled }: ReplaceFault): () => void {
     const { hosts, network, random, addresses, addressBook } = this.#parts
-    const host = hosts[index] as Host
+    const host = hosts[index] as SimHost
     const address = addresses.shift() as number
     this.#pending.add(index)
     if (isKilled) host.leave()
-    const addressesOf = (side: readonly Host[]): readonly number[] => side.map(({ config }) => config.address)
+    const addressesOf = (side: readonly SimHost[]): readonly number[] => side.map(({ config }) => config.address)
     const there = addressesOf([host, ...hosts.filter((_, other) => beside.includes(other))])
     const here = [...addressesOf(hosts).filter((other) => !there.includes(other)), address]
     const links = here.flatMap((from) =>
@@ -140,7 +140,7 @@ export class Replacing {
     writeReplacement(replacement, step)
     for (const write of step.writes) disk.replace(write)
     const own = { address, disk, random: random.fork(), clock: new NodeClock(0), replacements: [replacement] }
-    const successor = new Host({ ...host.config, ...own })
+    const successor = new SimHost({ ...host.config, ...own })
     successor.watcher = host.watcher
     successor.initialLayout = host.config.isAdded ? host.layout : host.initialLayout
     this.former.push(host)
@@ -151,7 +151,7 @@ export class Replacing {
 }
 
 interface Change {
-  readonly host: Host
+  readonly host: SimHost
   readonly address: number
   readonly replacement: ProcessReplacement
   /** Hosts that the new process cannot reach yet. */

@@ -8,7 +8,7 @@ import { definitionFingerprint } from '../../../core/model/options/keyspace-defi
 import type { ChangeRequest } from '../../../core/protocol/layout-message.ts'
 import { isSettled } from '../../../core/reconfiguration/plan.ts'
 import { additionOf, type TargetChange } from '../plans/members-plan.ts'
-import type { Host } from '../world/host.ts'
+import type { SimHost } from '../world/host.ts'
 import type { Simulator } from '../world/simulator.ts'
 import type { Replacing } from './replacing.ts'
 import { USUAL_COPIES } from '../../../core/model/options/quorum-options.ts'
@@ -16,7 +16,7 @@ import { USUAL_COPIES } from '../../../core/model/options/quorum-options.ts'
 export interface RetargetingParts {
   readonly simulator: Simulator
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   readonly replacing: Replacing
   readonly changes: readonly TargetChange[]
 }
@@ -37,7 +37,7 @@ export class Retargeting {
   constructor(parts: RetargetingParts) {
     this.#parts = parts
     this.#changes = [...parts.changes]
-    this.layout = (parts.hosts[0] as Host).config.membership.layout
+    this.layout = (parts.hosts[0] as SimHost).config.membership.layout
   }
 
   start(): void {
@@ -64,7 +64,7 @@ export class Retargeting {
   }
 
   /** Acts as an operator: starts new members, stops removed ones, and gives clients an address that still answers. */
-  #follow(host: Host): void {
+  #follow(host: SimHost): void {
     const { layout } = this
     const { index, disk } = host.config
     if (disk === undefined) {
@@ -114,7 +114,7 @@ export class Retargeting {
     const ids = [...kept, ...others].slice(0, target.length).map((index) => members[index]?.id ?? '')
     const isNamed = (id: string): boolean => this.layout.target.includes(id)
     if (ids.length !== this.layout.target.length || !ids.every(isNamed)) return { kind: 'set', ids }
-    const keyspace = definitionFingerprint((hosts[0] as Host).config.keyspace.definition)
+    const keyspace = definitionFingerprint((hosts[0] as SimHost).config.keyspace.definition)
     // If no holder could stay instead, more copies than members would be refused.
     const most = Math.min(n ?? 0, Math.max(ids.length, USUAL_COPIES))
     return n === undefined || { ...now.copies, ...next?.copies, ...copies }[keyspace] === most

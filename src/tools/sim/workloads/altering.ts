@@ -14,13 +14,13 @@ import { registeredIn } from '../../../core/registry/registered-keyspaces.ts'
 import type { Call } from '../../../core/requests/coordinator-calls.ts'
 import type { Breakage } from '../world/breakage.ts'
 import { callHost, endOf, isResult } from './caller.ts'
-import type { CallMaker, Host } from '../world/host.ts'
+import type { CallMaker, SimHost } from '../world/host.ts'
 import type { Simulator } from '../world/simulator.ts'
 
 export interface AlteringParts {
   readonly simulator: Simulator
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   /** The keyspace as it is registered at first. */
   readonly definition: KeyspaceDefinition
   readonly keys: readonly string[]
@@ -31,7 +31,7 @@ export interface AlteringParts {
 
 /** A change, as its process knows it. */
 interface Change {
-  readonly host: Host
+  readonly host: SimHost
   readonly wanted: KeyspaceDefinition
   present: KeyspaceDefinition
 }
@@ -116,7 +116,7 @@ export class Altering {
   }
 
   /** A process that has just restarted has forgotten the change. */
-  #call(host: Host, make: CallMaker, done: (result: unknown) => void): void {
+  #call(host: SimHost, make: CallMaker, done: (result: unknown) => void): void {
     if (!host.isReady) return
     const how = { host, session: undefined, level: undefined, timeoutMs: TIMEOUT_MS, giveUpMs: 2 * TIMEOUT_MS }
     callHost({ simulator: this.#parts.simulator, how }, make, done)

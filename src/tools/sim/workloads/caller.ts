@@ -19,7 +19,7 @@ import type { Level } from '../../../core/model/quorum/level.ts'
 import type { StoredRecord } from '../../../core/model/records/record.ts'
 import type { Now } from '../../../core/protocol/step.ts'
 import type { InvokeFields, Recorder, Seen } from './history.ts'
-import type { CallMaker, Host } from '../world/host.ts'
+import type { CallMaker, SimHost } from '../world/host.ts'
 import { CRASHED, type Ticket } from '../world/process.ts'
 import type { Simulator } from '../world/simulator.ts'
 
@@ -38,7 +38,7 @@ export interface CallerSurroundings {
 }
 
 export interface CallSetting {
-  readonly host: Host
+  readonly host: SimHost
   readonly session: string | undefined
   readonly level: Level | undefined
   readonly timeoutMs: number
@@ -109,7 +109,7 @@ export class Texts {
   }
 }
 
-export class Caller {
+export class SimCaller {
   readonly process: number
   readonly #around: CallerSurroundings
 

@@ -2,7 +2,7 @@
 import type { Random } from '../../../core/base/random.ts'
 import type { CallerSurroundings, CallSetting } from './caller.ts'
 import { spanMs } from '../world/delays.ts'
-import type { Host } from '../world/host.ts'
+import type { SimHost } from '../world/host.ts'
 import type { Weights, WorkloadPlan } from '../plans/workload-plan.ts'
 
 export interface ClientParts {
@@ -10,9 +10,9 @@ export interface ClientParts {
   readonly plan: WorkloadPlan
   readonly around: CallerSurroundings
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   /** The host that receives most of its calls. */
-  readonly home: Host
+  readonly home: SimHost
   /** Returns the number of a new process that makes one read. */
   readonly readers: () => number
   /** Takes one of the remaining operations. Returns false if there are none, or if the first phase is over. */

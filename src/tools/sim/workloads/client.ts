@@ -6,7 +6,7 @@
 import type { Guarantee } from '../../check/history/history.ts'
 import type { OperationId } from '../../../core/requests/operation-name.ts'
 import type { Level } from '../../../core/model/quorum/level.ts'
-import { Caller, type CallSetting, type PutOutcome } from './caller.ts'
+import { SimCaller, type CallSetting, type PutOutcome } from './caller.ts'
 import { ClientBase, type ClientParts } from './client-base.ts'
 import { spanMs } from '../world/delays.ts'
 import { joinSeen, type Seen } from './history.ts'
@@ -37,8 +37,8 @@ const SESSION_GUARANTEES: readonly (readonly Guarantee[])[] = [
   ['mw', 'wfr'],
 ]
 
-export class Client extends ClientBase {
-  readonly #caller: Caller
+export class SimClient extends ClientBase {
+  readonly #caller: SimCaller
   /** What the last read or write of a key showed, for clients without a session. */
   readonly #last = new Map<string, Seen>()
   #session: Session | undefined
@@ -47,7 +47,7 @@ export class Client extends ClientBase {
 
   constructor(parts: ClientParts) {
     super(parts)
-    this.#caller = new Caller(parts.process, parts.around)
+    this.#caller = new SimCaller(parts.process, parts.around)
   }
 
   override start(): void {

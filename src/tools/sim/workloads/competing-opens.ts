@@ -7,14 +7,14 @@ import { QuorateError } from '../../../core/base/errors.ts'
 import type { Random } from '../../../core/base/random.ts'
 import { definitionText, type KeyspaceDefinition } from '../../../core/model/options/keyspace-definition.ts'
 import type { OpenResult } from '../../../core/registry/open.ts'
-import type { Host } from '../world/host.ts'
+import type { SimHost } from '../world/host.ts'
 import type { Simulator } from '../world/simulator.ts'
 import { majorityOf } from '../../../core/model/quorum/quorum.ts'
 
 export interface CompetingOpensParts {
   readonly simulator: Simulator
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   /** The definition on which both rivals are based. They have different quorums. */
   readonly definition: KeyspaceDefinition
   /** The time in which keyspaces are opened. */

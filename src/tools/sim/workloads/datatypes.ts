@@ -18,13 +18,13 @@ import type { Keyspace } from '../../../core/requests/keyspace.ts'
 import { parseOperationName, type OperationId } from '../../../core/requests/operation-name.ts'
 import type { Breakage } from '../world/breakage.ts'
 import { callHost, endOf, isResult, type CallSetting } from './caller.ts'
-import type { CallMaker, Host } from '../world/host.ts'
+import type { CallMaker, SimHost } from '../world/host.ts'
 import type { Simulator } from '../world/simulator.ts'
 
 export interface ChangesParts {
   readonly simulator: Simulator
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   /** The keyspace of the run, whose quorums these keyspaces share. */
   readonly definition: KeyspaceDefinition
   /** The time in which changes begin. */
@@ -60,7 +60,7 @@ const RETRIES = 3
 const READS = 10
 const PAUSE_MS = 1000
 
-export class Changes {
+export class TypedChanges {
   /** Values that the changes cannot explain, and reads that failed after healing. */
   readonly problems: string[] = []
   /** The number of additions whose outcome was checked. */

@@ -21,13 +21,13 @@ import { droppedIn, registeredIn } from '../../../core/registry/registered-keysp
 import type { Keyspace } from '../../../core/requests/keyspace.ts'
 import { callHost, endOf, isResult, type Texts } from './caller.ts'
 import type { SimDisk } from '../world/disk.ts'
-import type { CallMaker, Host } from '../world/host.ts'
+import type { CallMaker, SimHost } from '../world/host.ts'
 import type { Simulator } from '../world/simulator.ts'
 
 export interface DroppingParts {
   readonly simulator: Simulator
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   readonly texts: Texts
   /** The keyspace of the run, whose quorums these keyspaces share. */
   readonly definition: KeyspaceDefinition
@@ -37,7 +37,7 @@ export interface DroppingParts {
 
 /** A keyspace that was opened in one run of a process. */
 interface Opened {
-  readonly host: Host
+  readonly host: SimHost
   readonly boot: number
   readonly definition: KeyspaceDefinition
 }
@@ -95,7 +95,7 @@ export class Dropping {
     return usable.at(-1 - random.below(Math.min(usable.length, random.chance(0.8) ? 3 : usable.length)))
   }
 
-  #anyHost(): Host | undefined {
+  #anyHost(): SimHost | undefined {
     const ready = this.#parts.hosts.filter((host) => host.isReady)
     return ready.length === 0 ? undefined : this.#parts.random.pick(ready)
   }
@@ -187,7 +187,7 @@ export class Dropping {
     return keyspace
   }
 
-  #call(host: Host, make: CallMaker, done: (result: unknown) => void): void {
+  #call(host: SimHost, make: CallMaker, done: (result: unknown) => void): void {
     const how = { host, session: undefined, level: undefined, timeoutMs: TIMEOUT_MS, giveUpMs: 2 * TIMEOUT_MS }
     callHost({ simulator: this.#parts.simulator, how }, make, done)
   }
@@ -265,7 +265,7 @@ export class Dropping {
 }
 
 /** `lww` keyspaces guarantee nothing for a writer whose clock is wrong by more than `driftMsMax`. */
-function mayWrite({ config: { clock, options } }: Host, { conflicts }: KeyspaceDefinition): boolean {
+function mayWrite({ config: { clock, options } }: SimHost, { conflicts }: KeyspaceDefinition): boolean {
   return conflicts !== 'lww' || clock.offsetMsMax <= options.driftMsMax
 }
 

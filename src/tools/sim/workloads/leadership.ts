@@ -8,7 +8,7 @@ import { ruleOnToken } from '../../../core/model/paxos/fencing-token.ts'
 import { majorityOf } from '../../../core/model/quorum/quorum.ts'
 import type { Membership } from '../../../core/model/membership/membership.ts'
 import type { Recorder } from './history.ts'
-import type { Host } from '../world/host.ts'
+import type { SimHost } from '../world/host.ts'
 import type { LeadershipPlan } from '../plans/leadership-plan.ts'
 import type { NemesisPlan } from '../plans/faults.ts'
 import { GroupActor, LockActor, type Guard, type SeatActor, type SharedCount } from './seat-actor.ts'
@@ -19,7 +19,7 @@ export interface LeadershipParts {
   readonly simulator: Simulator
   readonly recorder: Recorder
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   readonly membership: Membership
   readonly plan: LeadershipPlan
   /** How long clients call and locks are used. Candidates stay after that. */
@@ -52,13 +52,13 @@ export class Leadership {
     const around = { simulator, recorder, leaseMs, workMs, holdMs }
     for (const { name, hosts: seats } of plan.groups) {
       const shared: SharedCount = { acknowledged: 0 }
-      for (const seat of seats) this.#groups.push(new GroupActor(hosts[seat] as Host, name, shared, around))
+      for (const seat of seats) this.#groups.push(new GroupActor(hosts[seat] as SimHost, name, shared, around))
     }
     const delayMs = (): number => random.fraction() * random.fraction() * 3 * leaseMs
     for (const { name, hosts: seats } of plan.locks) {
       const guard = this.#guard(name)
       for (const seat of seats)
-        this.#locks.push(new LockActor(hosts[seat] as Host, name, guard, { ...around, delayMs }))
+        this.#locks.push(new LockActor(hosts[seat] as SimHost, name, guard, { ...around, delayMs }))
     }
     for (const actor of [...this.#groups, ...this.#locks]) actor.host.onCrash.push(() => actor.crashed())
   }

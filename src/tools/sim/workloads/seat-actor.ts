@@ -8,7 +8,7 @@ import type { LeaderChange } from '../../../core/model/leases/observer.ts'
 import type { Seat } from '../../../core/elections/campaigns.ts'
 import type { Now } from '../../../core/protocol/step.ts'
 import type { Recorder } from './history.ts'
-import type { Host } from '../world/host.ts'
+import type { SimHost } from '../world/host.ts'
 import { Ticket, type Process } from '../world/process.ts'
 import type { Simulator } from '../world/simulator.ts'
 
@@ -35,7 +35,7 @@ class SeatTicket extends Ticket {
 }
 
 export abstract class SeatActor {
-  readonly host: Host
+  readonly host: SimHost
   readonly name: string
   protected readonly around: ActorSurroundings
   readonly #kind: GroupKind
@@ -46,7 +46,7 @@ export abstract class SeatActor {
   /** When it led last, in true time. */
   lostAtMs: number = -Infinity
 
-  constructor(host: Host, kind: GroupKind, name: string, around: ActorSurroundings) {
+  constructor(host: SimHost, kind: GroupKind, name: string, around: ActorSurroundings) {
     this.host = host
     this.name = name
     this.around = around
@@ -146,7 +146,7 @@ export class GroupActor extends SeatActor {
   readonly #shared: SharedCount
   #seq = 0
 
-  constructor(host: Host, name: string, shared: SharedCount, around: ActorSurroundings) {
+  constructor(host: SimHost, name: string, shared: SharedCount, around: ActorSurroundings) {
     super(host, 'group', name, around)
     this.#shared = shared
   }
@@ -206,7 +206,12 @@ export class LockActor extends SeatActor {
   #holds = 0
 
   /** @param around `delayMs`: the delay of its requests to the protected resource */
-  constructor(host: Host, name: string, guard: Guard, around: ActorSurroundings & { readonly delayMs: () => number }) {
+  constructor(
+    host: SimHost,
+    name: string,
+    guard: Guard,
+    around: ActorSurroundings & { readonly delayMs: () => number },
+  ) {
     super(host, 'lock', name, around)
     this.#guard = guard
     this.#delayMs = around.delayMs

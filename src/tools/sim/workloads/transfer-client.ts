@@ -10,7 +10,7 @@ import { packValues, unpackValues } from '../../../core/model/paxos/joined-regis
 import type { RegisterResult } from '../../../core/registers/register-write.ts'
 import { callHost, isResult, type CallSetting } from './caller.ts'
 import { ClientBase, type ClientParts } from './client-base.ts'
-import type { Host } from '../world/host.ts'
+import type { SimHost } from '../world/host.ts'
 
 const SNAPSHOT_RATE = 0.25
 const TOUCH_RATE = 0.2
@@ -91,7 +91,7 @@ export class TransferClient extends ClientBase {
   }
 
   /** Reads the amounts and the count after everything has healed. */
-  audit(hosts: readonly Host[], triesLeft: number = AUDIT_TRIES): void {
+  audit(hosts: readonly SimHost[], triesLeft: number = AUDIT_TRIES): void {
     const again = (): void => {
       if (triesLeft === 0) this.problems.push(`${this.#counter} could not be read after healing`)
       else this.parts.around.simulator.after(1_000, () => this.audit(hosts, triesLeft - 1))

@@ -16,14 +16,14 @@ import type { ChangeListener } from '../../../core/watch/listener.ts'
 import type { ListenerEvent } from '../../../core/watch/listeners.ts'
 import type { Breakage } from '../world/breakage.ts'
 import { callHost, isResult, type CallSetting, type Texts } from './caller.ts'
-import type { CallMaker, Host } from '../world/host.ts'
+import type { CallMaker, SimHost } from '../world/host.ts'
 import { Ticket } from '../world/process.ts'
 import type { Simulator } from '../world/simulator.ts'
 
 export interface WatcherParts {
   readonly simulator: Simulator
   readonly random: Random
-  readonly hosts: readonly Host[]
+  readonly hosts: readonly SimHost[]
   readonly texts: Texts
   readonly keys: readonly string[]
   /** Whether the reads of watchers are monotonic. */
@@ -75,8 +75,8 @@ export class Watcher {
   readonly #known = new Map<string, Known>()
   /** The application's cursor. */
   #progress: Progress | undefined
-  #host: Host | undefined
-  readonly #followed = new WeakSet<Host>()
+  #host: SimHost | undefined
+  readonly #followed = new WeakSet<SimHost>()
   #listener: ChangeListener | undefined
   #follower: Follower | undefined
   /** Counts the attachments to hosts, so that answers from an earlier one are ignored. */
@@ -120,7 +120,7 @@ export class Watcher {
   }
 
   /** Changes to another host whenever this one crashes while it is used. */
-  #followCrashes(host: Host): void {
+  #followCrashes(host: SimHost): void {
     if (this.#followed.has(host)) return
     this.#followed.add(host)
     host.onCrash.push(() => {
@@ -257,7 +257,7 @@ export class Watcher {
   #ask(make: CallMaker, done: (result: unknown) => void): void {
     const { simulator } = this.#parts
     const attachment = this.#attachment
-    callHost({ simulator, how: callSettingOf(this.#host as Host) }, make, (result) => {
+    callHost({ simulator, how: callSettingOf(this.#host as SimHost) }, make, (result) => {
       // Deferred, since the host is in the middle of its turn.
       const isOk = isResult(result)
       simulator.after(isOk ? 0 : PAUSE_MS, () => {
@@ -277,7 +277,7 @@ export class Watcher {
     }
   }
 
-  #read(host: Host, key: string, done: (found: Found | undefined) => void): void {
+  #read(host: SimHost, key: string, done: (found: Found | undefined) => void): void {
     const make: CallMaker = ({ keyspace, tag }) => {
       const at = { tag, keyspace, key, timeoutMs: CALL_MS } as const
       return keyspace.definition.mode === 'cp' ? { kind: 'register-get', stale: false, ...at } : { kind: 'get', ...at }
@@ -302,6 +302,6 @@ export function finishWatchers(watchers: readonly Watcher[], simulator: Simulato
   simulator.runWhile(() => watchers.some(({ isComparing }) => isComparing), SETTLE_MS)
 }
 
-function callSettingOf(host: Host): CallSetting {
+function callSettingOf(host: SimHost): CallSetting {
   return { host, session: undefined, level: undefined, timeoutMs: CALL_MS, giveUpMs: 2 * CALL_MS }
 }

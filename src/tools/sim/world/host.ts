@@ -41,8 +41,8 @@ export type CallMaker = (at: {
 
 /** Notified when a process crashes or starts. */
 export interface HostWatcher {
-  crashed(host: Host): void
-  started(host: Host): void
+  crashed(host: SimHost): void
+  started(host: SimHost): void
 }
 
 class Wake extends SimEvent {
@@ -78,7 +78,7 @@ const CHANGING: ReadonlySet<string> = new Set([
   'submit',
 ])
 
-export class Host implements Receiver {
+export class SimHost implements Receiver {
   readonly config: HostConfig
   /** Violations that the history does not show. */
   readonly problems: string[] = []

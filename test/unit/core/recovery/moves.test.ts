@@ -6,14 +6,14 @@ import type { KeyspaceDefinition } from '../../../../src/core/model/options/keys
 import type { AcceptorReport, Announced } from '../../../../src/core/protocol/message.ts'
 import { MovingKeys } from '../../../../src/core/recovery/moving-keys.ts'
 import { RangeCatchUp } from '../../../../src/core/recovery/range-catch-up.ts'
-import type { Host } from '../../../../src/tools/sim/world/host.ts'
+import type { SimHost } from '../../../../src/tools/sim/world/host.ts'
 import { CalmCluster } from '../../tools/sim/calm-cluster.ts'
 import { added, copying, bootstrapped, joint } from '../layouts.ts'
 
 const keyspace = { mode: 'cp', leader: false } as const
 const ALL = [0, 1, 2, 3]
 
-function loseDisk(host: Host): void {
+function loseDisk(host: SimHost): void {
   host.crash()
   host.wipe()
   host.start()
@@ -45,9 +45,9 @@ test('a replica was away while keys moved, and another loses its disk: they do n
 })
 
 test.for([
-  ['while it copies', ({ layout }: Host) => layout.next !== undefined],
-  ['while calls need both quorums', ({ layout }: Host) => layout.jointSince !== undefined],
-  ['as soon as another member knows that it has joined', ({ layout }: Host) => layout.now.holders.length === 4],
+  ['while it copies', ({ layout }: SimHost) => layout.next !== undefined],
+  ['while calls need both quorums', ({ layout }: SimHost) => layout.jointSince !== undefined],
+  ['as soon as another member knows that it has joined', ({ layout }: SimHost) => layout.now.holders.length === 4],
 ] as const)('a new member that loses its disk %s: joins, and votes', ([, isDue]) => {
   const cluster = new CalmCluster({ keyspace, adds: true }).run(2_000)
   let isLost = false

@@ -1,7 +1,7 @@
 /** The search for one valid order: it finds that of a crowded key, and never one where there is none. */
 import { property } from 'fast-check'
 import { expect, test } from 'vitest'
-import { Findings } from '../../../../src/tools/check/history/verdict.ts'
+import { CheckerFindings } from '../../../../src/tools/check/history/verdict.ts'
 import { checkLinearizable, type RegisterLine } from '../../../../src/tools/check/index.ts'
 import { registersOf } from '../../../../src/tools/check/registers/register-operations.ts'
 import { hasWitness } from '../../../../src/tools/check/registers/witness.ts'
@@ -51,7 +51,7 @@ test('any history: has a witness only if the slow judge finds an order', async (
     property(decisions(200), (drawn) => {
       const small = { processes: 4, values: 3, operationsMax: 9, lieOneIn: 5, infoOneIn: 6 }
       const history = new DrawnRegister(new Choices(drawn), small).lines
-      const [register] = registersOf(history, new Findings())
+      const [register] = registersOf(history, new CheckerFindings())
       const isFound = hasWitness({ operations: register?.operations ?? [], workMax: 100_000 })
       const isValid = isLinearizable(history, { settling: false })
       expect(isFound && !isValid).toBe(false)

@@ -3,7 +3,7 @@ import { Random } from '../../../../src/core/base/random.ts'
 import { definitionFingerprint } from '../../../../src/core/model/options/keyspace-definition.ts'
 import type { StoredRecord } from '../../../../src/core/model/records/record.ts'
 import { Finale, type FinaleParts } from '../../../../src/tools/sim/finale.ts'
-import { Nemesis, type NemesisParts } from '../../../../src/tools/sim/nemesis/nemesis.ts'
+import { SimNemesis, type NemesisParts } from '../../../../src/tools/sim/nemesis/nemesis.ts'
 import { Replacing } from '../../../../src/tools/sim/nemesis/replacing.ts'
 import { Retargeting } from '../../../../src/tools/sim/nemesis/retargeting.ts'
 import { drawCluster, type ClusterPlan, type GivenKeyspace } from '../../../../src/tools/sim/plans/cluster-plan.ts'
@@ -15,7 +15,7 @@ import { Recorder } from '../../../../src/tools/sim/workloads/history.ts'
 import { AddressBook } from '../../../../src/tools/sim/world/address-book.ts'
 import { NodeClock } from '../../../../src/tools/sim/world/clocks.ts'
 import { SimDisk } from '../../../../src/tools/sim/world/disk.ts'
-import { Host, type CallMaker } from '../../../../src/tools/sim/world/host.ts'
+import { SimHost, type CallMaker } from '../../../../src/tools/sim/world/host.ts'
 import { Network } from '../../../../src/tools/sim/world/network.ts'
 import { Simulator } from '../../../../src/tools/sim/world/simulator.ts'
 
@@ -36,7 +36,7 @@ export class CalmCluster {
   readonly random = new Random(1)
   readonly plan: ClusterPlan
   readonly network: Network
-  readonly hosts: Host[]
+  readonly hosts: SimHost[]
   readonly replacing: Replacing
   readonly around: CallerSurroundings
   readonly expected: RunGuarantees
@@ -58,7 +58,7 @@ export class CalmCluster {
     const hosts = places.map(({ name, zone, isReplica }, index) => {
       const own = { clock: new NodeClock(0), disk: isReplica ? new SimDisk(random) : undefined }
       const isAdded = isReplica && index >= replicas
-      return new Host({ ...shared, ...plain, ...own, name, zone, index, address: index, isAdded, isAltered: true })
+      return new SimHost({ ...shared, ...plain, ...own, name, zone, index, address: index, isAdded, isAltered: true })
     })
     for (const host of hosts) network.join(host)
     for (const host of hosts) host.start()
@@ -72,11 +72,11 @@ export class CalmCluster {
     this.hosts = hosts
   }
 
-  at(index: number): Host {
-    return this.hosts[index] as Host
+  at(index: number): SimHost {
+    return this.hosts[index] as SimHost
   }
 
-  get client(): Host {
+  get client(): SimHost {
     return this.at(this.hosts.length - 1)
   }
 
@@ -86,7 +86,7 @@ export class CalmCluster {
   }
 
   /** Runs until the call has ended, and returns its result. */
-  call(host: Host, make: CallMaker): unknown {
+  call(host: SimHost, make: CallMaker): unknown {
     let result: unknown
     host.ask(make, (ended) => (result = ended))
     this.simulator.runWhile(() => result === undefined, 10_000)
@@ -113,9 +113,9 @@ export class CalmCluster {
   }
 
   /** The times of the faults count from now. */
-  strike(faults: readonly Fault[], more: Partial<NemesisParts> = {}): Nemesis {
+  strike(faults: readonly Fault[], more: Partial<NemesisParts> = {}): SimNemesis {
     const { simulator, network, hosts, replacing } = this
-    const nemesis = new Nemesis({
+    const nemesis = new SimNemesis({
       simulator,
       network,
       hosts,

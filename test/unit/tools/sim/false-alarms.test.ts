@@ -18,11 +18,11 @@ import type { Fault } from '../../../../src/tools/sim/plans/faults.ts'
 import { RunGuarantees } from '../../../../src/tools/sim/plans/guarantees.ts'
 import { drawLeadership } from '../../../../src/tools/sim/plans/leadership-plan.ts'
 import { drawReplacing } from '../../../../src/tools/sim/plans/nemesis-plan.ts'
-import { Caller, type PutOutcome } from '../../../../src/tools/sim/workloads/caller.ts'
+import { SimCaller, type PutOutcome } from '../../../../src/tools/sim/workloads/caller.ts'
 import { CompetingOpens } from '../../../../src/tools/sim/workloads/competing-opens.ts'
 import { Dropping } from '../../../../src/tools/sim/workloads/dropping.ts'
 import { Leadership } from '../../../../src/tools/sim/workloads/leadership.ts'
-import type { Host } from '../../../../src/tools/sim/world/host.ts'
+import type { SimHost } from '../../../../src/tools/sim/world/host.ts'
 import { CALM, CalmCluster, KEY, MAJORITIES } from './calm-cluster.ts'
 
 const REGISTERS = { mode: 'cp', leader: false } as const
@@ -33,7 +33,7 @@ const wipe = (host: number, atMs = 0): Fault => ({ kind: 'crash', host, moment: 
 const replace = (host: number, atMs = 0): Fault => {
   return { kind: 'replace', host, isKilled: true, beside: [], atMs, forMs: 1_000 }
 }
-const definitionsOn = ({ config }: Host): readonly KeyspaceDefinition[] =>
+const definitionsOn = ({ config }: SimHost): readonly KeyspaceDefinition[] =>
   (config.disk?.own() ?? []).flatMap((write) => registeredIn(write)?.definition ?? [])
 
 describe('faults', () => {
@@ -212,7 +212,7 @@ describe('workloads', () => {
     }
     const ends: PutOutcome[] = []
     const write = { how, key: KEY, value: 'v', isDelete: false, follows: undefined }
-    new Caller(0, cluster.around).replace(write, (end) => ends.push(end))
+    new SimCaller(0, cluster.around).replace(write, (end) => ends.push(end))
     cluster.run(1_000)
     expect(ends).toMatchObject([{ kind: 'fail' }])
   })

@@ -1,14 +1,14 @@
 /**
  * Finds out when this replica has fetched the records of a partition that moved away and came back. Until then other replicas may
- * hold dots of this one that it no longer knows (tombstones/erased-dots.ts).
+ * hold dots of this one that it no longer knows (dots/erased-dots.ts).
  */
 import { isIn } from '../model/membership/member-set.ts'
 import type { Membership } from '../model/membership/membership.ts'
 import type { Placement, Placements } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Now, Step } from '../protocol/step.ts'
-import type { ErasedDots } from '../tombstones/erased-dots.ts'
-import { SessionRounds, type CopySessions } from './session-round.ts'
+import type { ErasedDots } from './erased-dots.ts'
+import { SessionRounds, type CopySessions } from '../reconfiguration/session-round.ts'
 
 export interface ReturnedPartitionsConfig {
   readonly index: number

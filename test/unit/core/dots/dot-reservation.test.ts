@@ -1,6 +1,6 @@
 /** Dots that leave before the flush, and the actor that follows a crash: no dot is assigned twice. */
 import { describe, expect, test } from 'vitest'
-import { ACTORS_USED_MAX } from '../../../../src/core/ap/dot-reservation.ts'
+import { ACTORS_USED_MAX } from '../../../../src/core/dots/dot-reservation.ts'
 import { readCounter } from '../../../../src/core/model/datatypes/datatype.ts'
 import { ACTORS } from '../../../../src/core/model/records/actor.ts'
 import { mergeDotted } from '../../../../src/core/model/records/dotted-record.ts'

@@ -10,7 +10,7 @@
  */
 import type { ClusterLayout, Roles } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
-import type { LayoutChange, Membership } from '../model/membership/membership.ts'
+import type { Membership } from '../model/membership/membership.ts'
 import { passedIn } from '../model/membership/passed-actors.ts'
 import type { Placements } from '../model/membership/placement.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
@@ -28,6 +28,12 @@ export interface ActorHeirConfig {
   readonly recovery: { readonly hasPeerWithLoss: boolean }
   /** Whether the replica has caught up on the keys that it will hold after the current move. */
   readonly hasCaughtUp: () => boolean
+}
+
+/** The layout that was replaced, and whether the replica had caught up on the keys of its move. */
+interface LastLayout {
+  readonly before: ClusterLayout
+  readonly hadCaughtUp: boolean
 }
 
 export class ActorHeir {
@@ -57,23 +63,22 @@ export class ActorHeir {
     if (this.#keys === 'in-doubt' && reservation.isHeir) reservation.retire(step)
   }
 
-  /** Call it before the replica begins the next step of a move, while `hasCaughtUp` still tells of the last one. */
-  reconfigured({ before }: LayoutChange, step: Step): void {
+  reconfigured(last: LastLayout, step: Step): void {
     const { boot, membership, reservation, standing } = this.#config
     const given = passedIn(membership.layout).find(({ heir }) => heir === boot.incarnation)
-    const isFit = given !== undefined && this.#keys !== 'in-doubt' && !this.#hasMissedMove(before)
+    const isFit = given !== undefined && this.#keys !== 'in-doubt' && !this.#hasMissedMove(last)
     if (!isFit && reservation.isHeir) reservation.retire(step)
     else if (isFit && !standing.hasStartedOnData) reservation.inherit(given, step)
     if (given !== undefined && !isFit) this.#keys = 'in-doubt'
   }
 
   /** Whether the replica may have gained keys without fetching them. */
-  #hasMissedMove(before: ClusterLayout): boolean {
-    const { index, membership, hasCaughtUp } = this.#config
+  #hasMissedMove({ before, hadCaughtUp }: LastLayout): boolean {
+    const { index, membership } = this.#config
     const { layout } = membership
     const present = placing(layout, layout.now)
     if (present === placing(before, before.now) || !layout.now.holders.includes(index)) return false
-    return before.next === undefined || present !== placing(before, before.next) || !hasCaughtUp()
+    return before.next === undefined || present !== placing(before, before.next) || !hadCaughtUp
   }
 }
 

@@ -12,7 +12,7 @@
  * The proof is void if data is lost before a layout has the actor, or if a move reaches its joint quorums, under which a
  * new replica may catch up too early. After that, and after a crash, nobody uses the actor again.
  */
-import { LastSync } from '../fleet/last-sync.ts'
+import { LastSync } from '../reconfiguration/last-sync.ts'
 import { hasRole, type ClusterLayout, type Member, type PassedActor } from '../model/membership/layout.ts'
 import type { LayoutChange, Membership } from '../model/membership/membership.ts'
 import { hasPassedOn, passedIn, withPassedActor } from '../model/membership/passed-actors.ts'
@@ -31,6 +31,8 @@ export interface ActorGiverConfig {
   readonly standing: Pick<ReplicaStanding, 'state' | 'hasStartedOnData'>
   readonly antiEntropy: CopySessions
   readonly usable: (member: number, nowMs: number) => boolean
+  /** The round trips to the members that can be reached. */
+  readonly roundTripsMs: (nowMs: number) => readonly number[]
   /** Whether the member has given up its keys, and has receipts for all its records. */
   readonly hasHandedOver: () => boolean
 }

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import os from 'node:os'
 import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { SteadyClock, type SystemClocks } from '../../../src/runtime/system/monotonic-clock.ts'
+import { MonotonicClock, type SystemClocks } from '../../../src/runtime/system/monotonic-clock.ts'
 import { holds } from '../../support/property.ts'
 import { errorOf, ownClusters } from '../../support/clusters.ts'
 import { needs } from '../../support/machine.ts'
@@ -41,7 +41,7 @@ class Machine implements SystemClocks {
 
 test('a machine that sleeps for a minute: the clock has gone on when it wakes', () => {
   const machine = new Machine()
-  const clock = new SteadyClock(machine)
+  const clock = new MonotonicClock(machine)
   const before = clock.now()
   machine.run(100)
   machine.sleep(60_000)
@@ -52,7 +52,7 @@ test('a machine that sleeps for a minute: the clock has gone on when it wakes', 
 
 test('a calendar that is set back by as much as the machine slept: it is found out within a second', () => {
   const machine = new Machine()
-  const clock = new SteadyClock(machine)
+  const clock = new MonotonicClock(machine)
   const before = clock.now()
   machine.sleep(60_000)
   machine.setWall(-60_000)
@@ -68,7 +68,7 @@ test('any course of events: never back, never less than has passed, and no more 
   await holds(
     fc.property(fc.array(event, { maxLength: 40 }), (events) => {
       const machine = new Machine()
-      const clock = new SteadyClock(machine)
+      const clock = new MonotonicClock(machine)
       let last = clock.now()
       const [firstMono, firstWake] = [machine.monoMs(), last]
       let [slept, sleeps] = [0, 0]
@@ -94,7 +94,7 @@ test('any course of events: never back, never less than has passed, and no more 
 
 test('where the system does not tell: the monotonic clock as it is', () => {
   const machine = new Machine()
-  const clock = new SteadyClock({ monoMs: machine.monoMs, wallMs: machine.wallMs, bootMs: undefined })
+  const clock = new MonotonicClock({ monoMs: machine.monoMs, wallMs: machine.wallMs, bootMs: undefined })
   machine.sleep(60_000)
   expect(clock.now()).toBe(machine.monoMs())
 })

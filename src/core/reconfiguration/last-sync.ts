@@ -1,7 +1,9 @@
 /** The last anti-entropy sessions of a stopping member. Afterwards the other replicas have all its writes, and it may rest. */
 import type { Member } from '../model/membership/layout.ts'
-import { SessionRounds, type CopySessions } from '../reconfiguration/session-round.ts'
-import { STEP_ROUND_TRIPS, SYNC_BEATS } from './timing.ts'
+import { SessionRounds, STEP_ROUND_TRIPS, type CopySessions } from './session-round.ts'
+
+/** A stopping member tries for this long to give the other replicas the writes that they lack. */
+const SYNC_BEATS = 5
 
 interface SyncConfig {
   readonly antiEntropy: CopySessions

@@ -8,7 +8,7 @@
  * Only the first request of an update can get a dot. A repeated one learns that dot or is refused, because the refusal
  * of any copy makes the caller run its function again.
  *
- * Every dot lies above the counters of all records that have left the replica (tombstones/erased-dots.ts). A write's
+ * Every dot lies above the counters of all records that have left the replica (dots/erased-dots.ts). A write's
  * context includes the counters that it skips, so the record's context has no gap.
  *
  * Data that no peer has confirmed may be an older copy, whose next dots the cluster has used already. So a write that
@@ -40,7 +40,7 @@ import type { ResolvedCore } from '../model/options/options.ts'
 import type { DottedRecord, RecordChange, RecordWrite, StoredRecord } from '../model/records/record.ts'
 import type { Refusal } from '../protocol/refusal.ts'
 import { RecentChanges, ReplayGuard, Retried } from '../requests/replay-guard.ts'
-import type { ErasedDots } from '../tombstones/erased-dots.ts'
+import type { ErasedDots } from './erased-dots.ts'
 import { mayBeErased, type ErasedFloor } from '../tombstones/erased-floor.ts'
 import { whyOverBudget } from './sibling-budget.ts'
 import type { Address, Now, Step } from '../protocol/step.ts'

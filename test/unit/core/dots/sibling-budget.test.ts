@@ -1,7 +1,7 @@
 /** What siblings of a key may add up to. */
 import { describe, expect, test } from 'vitest'
 import { resolveCore } from '../../../../src/core/model/options/options.ts'
-import { whyOverBudget } from '../../../../src/core/ap/sibling-budget.ts'
+import { whyOverBudget } from '../../../../src/core/dots/sibling-budget.ts'
 import type { DottedRecord } from '../../../../src/core/model/records/record.ts'
 
 const limits = resolveCore({ siblingsMax: 3, siblingBytesMax: 100 })

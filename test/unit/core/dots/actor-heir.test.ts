@@ -1,7 +1,7 @@
 /** An heir keeps its actor only through moves that it has followed, and continues nothing of a key that it has yet to fetch. */
 import { expect, test, vi } from 'vitest'
-import { ActorHeir } from '../../../../src/core/ap/actor-heir.ts'
-import { DotReservation } from '../../../../src/core/ap/dot-reservation.ts'
+import { ActorHeir } from '../../../../src/core/dots/actor-heir.ts'
+import { DotReservation } from '../../../../src/core/dots/dot-reservation.ts'
 import { Random } from '../../../../src/core/base/random.ts'
 import type { ClusterLayout, Roles } from '../../../../src/core/model/membership/layout.ts'
 import { adopt, membershipOf } from '../../../../src/core/model/membership/membership.ts'
@@ -40,7 +40,8 @@ function namedHeir(hasCaughtUp: boolean): { readonly heir: ActorHeir; readonly s
     actors: { lossIn: 0, list: [{ actor: 99, floor: 5, from: 1, heir: INCARNATION }] },
   }
   const see = (move: Move): boolean => {
-    heir.reconfigured(adopt(membership, { ...named, ...move, number: membership.layout.number + 1 }), new Step())
+    const { before } = adopt(membership, { ...named, ...move, number: membership.layout.number + 1 })
+    heir.reconfigured({ before, hadCaughtUp: hasCaughtUp }, new Step())
     return reservation.isHeir
   }
   return { heir, see }
@@ -73,7 +74,7 @@ test.for([
 ] as const)('if "may lack dots" is %s: an addition is %s, and whether a write covers earlier dots is %s', (row) => {
   const [mayLack, kind, covers] = row
   const bench = new Bench().erasedUpTo(0, 40)
-  vi.spyOn(bench.replica.heir, 'mayLackDots').mockReturnValue(mayLack)
+  vi.spyOn(bench.replica.dots.heir, 'mayLackDots').mockReturnValue(mayLack)
   bench.assign('other', { replaces: undefined })
   const record = bench.step.writes.at(-1)?.record as DottedRecord
   expect([bench.add(1).kind, hasDot(record.context, { actor: bench.actor(0), counter: 40 })]).toEqual([kind, covers])
