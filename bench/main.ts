@@ -16,6 +16,7 @@ import { busyKeys } from './parts/busy-keys.ts'
 import { distance } from './parts/distance.ts'
 import { instructions } from './instructions/part.ts'
 import { leaders } from './parts/leaders.ts'
+import { jobs } from './parts/jobs.ts'
 import { links } from './parts/links.ts'
 import { memory } from './parts/memory.ts'
 import { micro } from './micro/part.ts'
@@ -39,6 +40,7 @@ const PARTS: readonly Part[] = [
   instructions,
   busyKeys,
   links,
+  jobs,
   distance,
   scale,
   overload,

@@ -1,19 +1,8 @@
-/** Slow, long and breaking links, in virtual time. No figure depends on the machine, so a missed goal fails the run. */
-import { GOAL_COLUMNS, goalRow, type Part, type Row } from '../../src/tools/bench/report/section.ts'
+/** Slow, long and breaking links, in virtual time. */
+import type { Part, Row } from '../../src/tools/bench/report/section.ts'
 import { brokenConnections, copiesOfQuorumRead, largeValue, shareOfFarWrites, slowMoment } from '../links/stories.ts'
+import { atMost, countedPart } from './counted.ts'
 
-function atMost(bound: number, { name, value, unit }: { name: string; value: number; unit: string }): Row {
-  const measured = `${Number(value.toFixed(2))} ${unit}`
-  return goalRow({
-    name,
-    measured,
-    against: '',
-    goal: { ratio: value, relation: 'at most', bound },
-    figures: { value },
-  })
-}
-
-/** By the name that the progress line shows. */
 const STORIES: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   'a slow moment': async () => {
     const value = (await slowMoment({})).recoveredAfterMs / 1_000
@@ -40,17 +29,10 @@ const STORIES: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   ],
 }
 
-export const links: Part = {
+export const links: Part = countedPart({
   name: 'links',
   about: 'slow, long and breaking links between regions, in virtual time',
-  async run(_scale, progress) {
-    const rows: Row[] = []
-    for (const [name, measure] of Object.entries(STORIES)) {
-      progress.step(name)
-      rows.push(...(await measure()))
-    }
-    const failures = rows.flatMap(({ name, goal, cells }) => (goal?.met === false ? [`${name}: ${cells[0]}`] : []))
-    const notes = ['The regions are 70, 150 and 300 ms apart, and all options have their defaults.']
-    return [{ part: 'links', title: 'Links', columns: GOAL_COLUMNS, rows, notes, failures }]
-  },
-}
+  title: 'Links',
+  note: 'The regions are 70, 150 and 300 ms apart, and all options have their defaults.',
+  stories: STORIES,
+})

@@ -8,7 +8,7 @@ export interface Branch {
 }
 
 export const DATA_FILES =
-  /^src\/core\/(?:tombstones\/|hints\/hint-store|offers\/(?:leftovers|hint-offers|offer-receiver|verdicts)|ap\/record-merger|registers\/acceptors|registry\/record-eraser|model\/records\/(?:tombstone|merge|dotted-record|lww-record|register-record|returning))/
+  /^src\/core\/(?:tombstones\/|dots\/erased-dots|hints\/hint-store|offers\/(?:leftovers|hint-offers|offer-receiver|verdicts)|ap\/record-merger|registers\/acceptors|registry\/record-eraser|model\/records\/(?:tombstone|merge|dotted-record|lww-record|register-record|returning))/
 
 /** Each pattern is tried on `file function: text`. The bundler can append digits to a name. The first reason that fits applies. */
 const REASONS: Readonly<Record<string, readonly RegExp[]>> = {

@@ -80,7 +80,7 @@ export interface NodeOptions extends CoreOptions {
    */
   readonly joins?: boolean | undefined
   /**
-   * The directory in which the replica stores its data. `.quorate`, or `.quorate/ID` with an `id`, by default. With `openNode`, a
+   * The directory in which the replica stores its data. `.quorate` by default. A replica with an `id` uses `.quorate/ID`. With `openNode`, a
    * replica whose addresses are all on loopback keeps its data in memory by default.
    */
   readonly dataDir?: string | undefined

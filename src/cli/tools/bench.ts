@@ -27,8 +27,8 @@ export const benchCommand: Command = {
 (replica processes on this machine) run by default. headline prints README's two tables within seconds, also for your own
 --round-trips and --read-percent, and prediction compares predicted freshness with measured freshness.
 If you give any of the flags from --n to --duration above, only the part answer runs, with every combination of the values.
-It compares settings over the three regions of the headline, unless --round-trips, --profiles or --profile-file name another network.
-Add --only real to run those combinations on real processes.
+It compares settings over the three regions of the headline, unless --round-trips, --profiles or --profile-file
+name another network. Add --only real to run those combinations on real processes.
 --discover, --replica or --port measure a running cluster instead, from clients, in keyspaces that the command creates and drops.
 Environment variables alone never select a running cluster. If the cluster has a secret, set QUORATE_SECRET.
 A combination that cannot run is left out with a note. Ctrl-C prints what has been measured.

@@ -68,7 +68,7 @@ test('a long run: says how long it takes, shows each comparison when it is whole
   process.kill(-(child.pid as number), 'SIGINT')
   expect(await once(child, 'close')).toEqual([130, null])
   expect(said).toMatch(/^This takes about \d+ (s|min)\./)
-  expect(printed).toMatch(/^R against W[^]*Which setting to choose[^]*ended early: SIGINT/)
+  expect(printed).toMatch(/^One machine[^]*\nR against W[^]*Which setting to choose[^]*ended early: SIGINT/)
   expect(printed + said).not.toContain('could not run')
 })
 

@@ -74,7 +74,9 @@ test('advise: counts the calls of the members, for a client that may read the ma
   const { stdout } = await run('advise flags --duration 1', SHOP)
   stop.abort()
   await reading
-  expect(stdout).toMatch(/^flags: [1-9][\d,]* reads? and 0 writes in 1 s, from 1 process\n +setting +read p50/)
+  expect(stdout).toMatch(
+    /^flags: [1-9][\d,]* reads? and 0 writes in 1 s, from 1 process, without scans and watchers\n +setting +read p50/,
+  )
   expect(stdout.match(/^ +r \d, w \d /gm)).toHaveLength(9)
   expect((await run('advise carts --duration 1', SHOP)).stderr).toContain('QUORATE_FORBIDDEN')
   expect((await run('advise flags --duration 0')).code).toBe(2)

@@ -23,7 +23,7 @@ function solveGrid(pivotsMax: number): void {
 }
 
 test('strategy: that of a grid of 3 by 3 takes two linear programs of at most 100 pivots', () => {
-  expect(() => solveGrid(1)).toThrow('the linear program has no end')
+  expect(() => solveGrid(1)).toThrow('the solver finds no valid answer to the linear program')
   solveGrid(100)
   expect(solver.programs).toBe(2)
 })

@@ -126,6 +126,38 @@ class Load {
   }
 }
 
+/** Calls whose messages the previous release lacks. Returns whether it could scan in reverse. */
+async function makeNewCalls(client: Client, name: string): Promise<boolean> {
+  const [inbox, set] = [client.map<number>('inbox'), client.map<number>('sets', { type: 'set' })]
+  const numbers = Array.from({ length: 40 }, (_, at) => 10 + at)
+  await inbox.setMany(numbers.map((at) => [`${name}/${at}`, at]))
+  expect([await inbox.has(`${name}/10`), await inbox.has(`${name}/9`)]).toEqual([true, false])
+  await Promise.all(numbers.map((at) => set.add(name, at)))
+  await Promise.all(numbers.slice(2).map((at) => set.remove(name, at)))
+  expect(await set.get(name)).toEqual(new Set([10, 11]))
+  const newest = await listOf(inbox.values({ prefix: `${name}/`, reverse: true, limit: 2 })).catch(
+    ({ code }: QuorateError) => code,
+  )
+  expect([[49, 48], 'QUORATE_UNAVAILABLE']).toContainEqual(newest)
+  return typeof newest !== 'string'
+}
+
+test('new calls during a rolling upgrade: are right, and a reverse scan is refused until a quorum can serve it', async (context) => {
+  const cluster = await Cluster.start({ main: (await unpacked(PREVIOUS)).main, ids: IDS })
+  context.onTestFinished(() => cluster.close())
+  const client = await cluster.client('new', { timeoutMs: 60_000 })
+  const hasScanned = [await makeNewCalls(client, 'none')]
+  for (const id of IDS) {
+    await cluster.replica(id).kill('SIGTERM')
+    cluster.runs(id, sharedCli(), { advertises: true })
+    await cluster.up(id)
+    await until(() => client.status().replicas[id]?.state === 'reachable')
+    await cluster.settled('inbox', 'sets')
+    hasScanned.push(await makeNewCalls(client, id))
+  }
+  expect(hasScanned).toEqual([false, false, true, true])
+})
+
 test('a rolling upgrade from the previous release under load, with a client that stays: nothing acknowledged is lost', async (context) => {
   const previous = await unpacked(PREVIOUS)
   const cluster = await Cluster.start({ main: previous.main, ids: IDS })

@@ -7,6 +7,7 @@
  * A thread costs about 10 MB, so the storages of a process share them, and another one starts only when all are busy. They keep the
  * process alive only during a call.
  */
+import { readFileSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 
 /** As many as the pool of Node.js has. */
@@ -68,6 +69,8 @@ export class FlushThreads {
   static async acquire(): Promise<FlushThreads | undefined> {
     // Only Node.js promises that a descriptor is valid in all threads.
     if ('bun' in process.versions || 'deno' in process.versions) return undefined
+    // Each thread reserves hundreds of megabytes, and V8 ends the process if it cannot.
+    if (hasAddressLimit()) return undefined
     const threads = (FlushThreads.#current ??= new FlushThreads())
     threads.#users++
     if ((await threads.#hasStarted) && threads.#failure === undefined) return threads
@@ -114,8 +117,7 @@ export class FlushThreads {
         // Otherwise they are piped into those of the process, which then ends if its reader has gone.
         stdout: true,
         stderr: true,
-        // By default V8 reserves more address space than a limit such as `ulimit -v` may leave.
-        resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: 16 },
+        resourceLimits: { maxYoungGenerationSizeMb: 1 },
       })
       const thread: Thread = { worker, shared, job: undefined }
       let cause: unknown
@@ -160,4 +162,13 @@ function give(thread: Thread, job: Job): void {
   let sizeBytes = 0
   for (const buffer of buffers) sizeBytes += buffer.copy(thread.shared, sizeBytes)
   thread.worker.postMessage([name, descriptor, sizeBytes, position], [])
+}
+
+/** Whether Linux limits the address space of the process, as `ulimit -v` does. */
+function hasAddressLimit(): boolean {
+  try {
+    return /^Max address space +\d/m.test(readFileSync('/proc/self/limits', 'latin1'))
+  } catch {
+    return false
+  }
 }
