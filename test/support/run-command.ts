@@ -1,7 +1,7 @@
 /**
  * Runs a command of `quorate` in this process, which is faster than one of its own.
  */
-import { PassThrough } from 'node:stream'
+import { Writable } from 'node:stream'
 import { Input, type Command } from '../../src/cli/terminal/command.ts'
 import { failureOf } from '../../src/cli/terminal/failure.ts'
 import { Output } from '../../src/cli/terminal/output.ts'
@@ -20,17 +20,22 @@ export async function runCommand(
   { urls }: Pick<LocalCluster, 'urls'>,
   args: readonly string[],
 ): Promise<Ran> {
-  const [stdout, stderr] = [new PassThrough(), new PassThrough()] as unknown as [NodeJS.WriteStream, NodeJS.WriteStream]
-  const told = (): Pick<Ran, 'stdout' | 'stderr'> => {
-    return { stdout: String(stdout.read() ?? ''), stderr: String(stderr.read() ?? '') }
-  }
+  const told = { stdout: '', stderr: '' }
+  const streamOf = (name: keyof typeof told): NodeJS.WriteStream =>
+    new Writable({
+      write(chunk: Buffer, _encoding, done) {
+        told[name] += chunk.toString()
+        done()
+      },
+    }) as NodeJS.WriteStream
+  const [stdout, stderr] = [streamOf('stdout'), streamOf('stderr')]
   try {
     const replicas = Object.entries(urls).flatMap(([id, url]) => ['--replica', `${id}=${url}`])
     const input = new Input(command, [...args, ...replicas])
     await command.run(input, new Output({ json: args.includes('--json'), stdout, stderr }))
-    return { code: 0, ...told() }
+    return { code: 0, ...told }
   } catch (error) {
     const { exitCode, line, data } = failureOf(error, { onTerminal: false, takesOperation: false })
-    return { code: exitCode, ...told(), stderr: line, data }
+    return { code: exitCode, ...told, stderr: line, data }
   }
 }

@@ -58,7 +58,7 @@ test.each(Object.keys(MODES))('a map of %s: values come back strictly equal', as
   const map = store.map(name, MODES[name])
   await map.setMany(Object.entries(VALUES))
   for (const [key, value] of Object.entries(VALUES)) expect([key, await map.get(key)]).toStrictEqual([key, value])
-  await map.update('object', async (before) => ({ ...before, name: 'Bob' }))
+  await map.update('object', async (before) => ({ ...before, name: 'Bob' }), name === 'lww' ? { level: 'one' } : {})
   expect(await map.get('object')).toStrictEqual({ ...VALUES.object, name: 'Bob' })
   await map.delete('date')
   const keys = []
