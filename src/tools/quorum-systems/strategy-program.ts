@@ -72,7 +72,8 @@ export function solveStrategy(candidates: Candidates, question: Question): Solut
     if (typeof solved === 'string') break
     solution = solved.values
     const limit = slackened.get(figure)?.max ?? Infinity
-    constraints.set(figure, { max: Math.min(solved.result, limit) })
+    // The solver rounds its result, which can then lie just below the optimum.
+    constraints.set(figure, { max: Math.min(solved.result + PRECISIONS[0], limit) })
     slackened.set(figure, { max: Math.min(solved.result * (1 + SLACK), limit) })
   }
   if (solution === undefined) return undefined
