@@ -65,11 +65,11 @@ export function quorateSessions<Base extends EventEmitter>(
   }
   const renew = async (id: string, { cookie, ttlMs, isSame }: Renewal): Promise<void> => {
     const change = (stored: SessionData | undefined): SessionData | undefined => stored && { ...stored, cookie }
-    await (isSame ? sessions.expire(id, ttlMs) : sessions.update(id, change, { ttlMs })).catch((error: unknown) => {
-      // A map with `conflicts: 'lww'` refuses both.
-      if (!(error instanceof QuorateError) || error.code !== 'QUORATE_INVALID_OPTION') throw error
-      return sessions.update(id, change, { ttlMs, level: 'one' })
-    })
+    const update = (): Promise<unknown> =>
+      sessions
+        .update(id, change, { ttlMs })
+        .catch(ifRefused(() => sessions.update(id, change, { ttlMs, level: 'one' })))
+    await (isSame ? sessions.expire(id, ttlMs).catch(ifRefused(update)) : update())
   }
   const touch = async (id: string, given: SessionData): Promise<void> => {
     const cookie = JSON.parse(JSON.stringify(given.cookie)) as SessionData['cookie']
@@ -118,4 +118,12 @@ function callBack<T>(result: Promise<T>, answer: SessionAnswer<T> = () => {}): v
     (value) => setImmediate(answer, null, value),
     (error: unknown) => setImmediate(answer, errorFrom(error)),
   )
+}
+
+/** A map with `resolve` refuses `expire`, and one with `conflicts: 'lww'` also a strict `update`. */
+function ifRefused(instead: () => Promise<unknown>): (error: unknown) => Promise<unknown> {
+  return (error) => {
+    if (!(error instanceof QuorateError) || error.code !== 'QUORATE_INVALID_OPTION') throw error
+    return instead()
+  }
 }

@@ -1,5 +1,5 @@
 /**
- * Gathers the changes of different elements or fields of one busy key into one change. Each change sends and stores the whole set, so
+ * Gathers the changes of different elements or fields of one busy key into one change of each kind. Each change sends and stores the whole set, so
  * a hundred that share a write cost little more than one.
  *
  * A change waits only until the next turn of the event loop. The caller has to `flush` a key before any other call on it.
@@ -23,7 +23,7 @@ export interface GatheredChange {
 export interface Gathering {
   /** Changes share a write only if all of these are the same. */
   readonly likeness: readonly unknown[]
-  /** Sends the changes, and resolves each. Never throws. */
+  /** Sends changes of one kind, and resolves each. Never throws. */
   readonly send: (changes: readonly GatheredChange[]) => void
 }
 
@@ -78,7 +78,8 @@ export class GatheredChanges implements DeferredWrites {
     if (group === undefined) return
     this.#groups.delete(key)
     if (this.#groups.size === 0) this.#gate.deferredWrites.delete(this)
-    group.send([...group.changes.values()])
+    // Their names differ, so the order of the two kinds does not matter.
+    for (const alike of Map.groupBy(group.changes.values(), ({ change }) => change.kind).values()) group.send(alike)
   }
 
   /** The call may be a step of an earlier change, which these must follow. */

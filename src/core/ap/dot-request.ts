@@ -24,7 +24,7 @@ import type { PutPlan } from './put-plan.ts'
  * | --- | --- | --- |
  * | `not-asked` | none can have had an effect | |
  * | `asked` | one, to one replica | that it has assigned no dot, so another replica may |
- * | `in-doubt` | several to that replica, or one to an earlier run of it | nothing, since an earlier one may have got the dot |
+ * | `in-doubt` | several to that replica, or one to an earlier run of it | nothing, since an earlier one may have got the dot, unless an update's condition has failed, which holds for all |
  * | `searching` | the replica of the first attempt no longer has the key, so the others are asked if they hold the write | that the next one is asked |
  *
  * A caller's retry is in doubt in every state, by its earlier attempt.

@@ -58,7 +58,7 @@ function raisedCopies(layout: ClusterLayout, holders: readonly number[], { defin
   return Object.fromEntries(raised.map((definition) => [definitionFingerprint(definition), USUAL_COPIES]))
 }
 
-/** Prefers the members that quorums name, then the zones with the fewest voters, then the current voters, which keep their positions. */
+/** Prefers the members that quorums name, then the zones with the fewest voters, then the current voters, which keep their positions. Where quorums name members, current voters come before zones. */
 function votersAmong(holders: readonly number[], layout: ClusterLayout, { definitions, reached }: RoleFacts): number[] {
   const { voters } = layout.now
   const members = namedAfterMove(layout, holders)

@@ -25,7 +25,7 @@ import {
 
 const REVISION_HEADER = 'x-quorate-revision'
 const CHANGE_QUERY = ['mode', 'ifRevision', 'ttlMs', 'timeoutMs']
-const SCAN_QUERY = ['prefix', 'after', 'limit', 'timeoutMs']
+const SCAN_QUERY = ['prefix', 'after', 'before', 'reverse', 'limit', 'timeoutMs']
 
 interface RegisterRequest extends KeyRequest {
   readonly timeoutMsMax: number

@@ -132,8 +132,8 @@ async function makeNewCalls(client: Client, name: string): Promise<boolean> {
   const numbers = Array.from({ length: 40 }, (_, at) => 10 + at)
   await inbox.setMany(numbers.map((at) => [`${name}/${at}`, at]))
   expect([await inbox.has(`${name}/10`), await inbox.has(`${name}/9`)]).toEqual([true, false])
-  await Promise.all(numbers.map((at) => set.add(name, at)))
-  await Promise.all(numbers.slice(2).map((at) => set.remove(name, at)))
+  // At first the handle has yet to open, and cannot know what the replicas take.
+  await Promise.all([...numbers.map((at) => set.add(name, at)), ...numbers.slice(2).map((at) => set.remove(name, at))])
   expect(await set.get(name)).toEqual(new Set([10, 11]))
   const newest = await listOf(inbox.values({ prefix: `${name}/`, reverse: true, limit: 2 })).catch(
     ({ code }: QuorateError) => code,

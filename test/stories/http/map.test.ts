@@ -58,6 +58,8 @@ describe.for(['', '?mode=cp'])('a map made with "%s"', (mode) => {
     expect(rest.json).toEqual({ entries: [{ key: 'list-c', value: 'list-c' }] })
     const last = await ask(`${map}/${name}?prefix=list&reverse=true&before=list-c&limit=1`)
     expect(last.json).toEqual({ entries: [{ key: 'list-b', value: 'list-b' }], next: 'list-b' })
+    const records = await ask(`${map.replace(/map$/, 'kv')}/${name}?prefix=list&reverse=true&before=list-c&limit=1`)
+    expect(records.json).toMatchObject({ entries: [{ key: 'list-b' }] })
     expect((await ask(`${map}/${name}?reverse=yes`)).status).toBe(400)
   })
 })

@@ -7,7 +7,8 @@ import { inRack } from '../../support/rack.ts'
 
 const resolve = (siblings: number[]): number => Math.max(...siblings)
 const STRICT: readonly MapOptions<number>[] = [{}, { resolve }, { mode: 'cp' }, { mode: 'cp', leader: true }]
-const ALL: readonly MapOptions<number>[] = [...STRICT, { level: 'one' }, { ttlMs: 500 }]
+const RENEWABLE = STRICT.filter((options) => !('resolve' in options))
+const ALL: readonly MapOptions<number>[] = [...RENEWABLE, { level: 'one' }, { ttlMs: 500 }]
 
 test.for(ALL)('expire in %o: moves and removes the expiry, and creates no key', (options) =>
   inRack({}, async (rack) => {
@@ -50,10 +51,10 @@ test.for(ALL)('expire in %o beside a delete, at any distance: the key is gone', 
   }),
 )
 
-test.for<MapOptions<number>>([{}, { resolve }])('expire in %o at level one, beyond a cut: a delete wins', (options) =>
+test.for<MapOptions<number>>([{}, { resolve }])('expire at level one, beyond a cut: a delete wins for %o', (options) =>
   inRack({}, async (rack) => {
     await rack.named('abc')
-    const [one, other] = [rack.node('a').map('logins', options), rack.node('c').map('logins', options)]
+    const [one, other] = [rack.node('a').map('logins', options), rack.node('c').map('logins')]
     await one.set('alice', 1, { level: 'all' })
     rack.cutOff('c')
     await sleep(5_000)
@@ -65,7 +66,7 @@ test.for<MapOptions<number>>([{}, { resolve }])('expire in %o at level one, beyo
   }),
 )
 
-test.for(STRICT)('expire in %o beside updates: loses none of them', (options) =>
+test.for(RENEWABLE)('expire in %o beside updates: loses none of them', (options) =>
   inRack({}, async (rack) => {
     await rack.named('abc')
     const maps = ['a', 'b', 'c'].map((name) => rack.node(name).map('hits', options))
@@ -77,6 +78,15 @@ test.for(STRICT)('expire in %o beside updates: loses none of them', (options) =>
     expect(await maps[0]?.details('home')).toMatchObject({ value: 9, expiresAt: expect.any(Date) as Date })
   }),
 )
+
+test('expire with resolve: is refused, since a concurrent set would be merged with the old value', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const map = rack.node('a').map('roles', { resolve })
+    await map.set('alice', 1)
+    expect((await errorOf(map.expire('alice', 1_000))).code).toBe('QUORATE_INVALID_OPTION')
+    expect(await map.details('alice')).toMatchObject({ value: 1, expiresAt: undefined })
+  }))
 
 test('expire in a last-writer-wins map: is refused, since its timestamp would win over a delete', () =>
   inRack({}, async (rack) => {

@@ -28,6 +28,18 @@ test('a burst of changes of one set and one map of fields: has the effect of its
     expect(await rack.node('b').map('fields', { type: 'map' }).get('k')).toEqual(Object.fromEntries(inFields))
   }))
 
+test('additions and removals in turn, as the first calls of a handle: share their writes', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    const [set, other] = ['a', 'b'].map((name) => rack.node(name).map<number>('sets', { type: 'set' }))
+    await Promise.all(numbers(500).map(async (at) => other?.add('k', at)))
+    const before = rack.sentBytes
+    await Promise.all(numbers(500).flatMap((at) => [set?.add('k', 500 + at), set?.remove('k', at)]))
+    // A write for each change would send the set 1,000 times.
+    expect(rack.sentBytes - before).toBeLessThan(1_000_000)
+    expect(await other?.get('k')).toEqual(new Set(numbers(500, 500)))
+  }))
+
 test('additions that together exceed the size of a value: only those fail that do not fit', () =>
   inRack({}, async (rack) => {
     await rack.named('abc')

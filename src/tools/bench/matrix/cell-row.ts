@@ -24,10 +24,14 @@ export const CELL_GROUPS: readonly ColumnGroup[] = [
   { title: 'stale reads', columns: 2 },
 ]
 
-export const CELL_COLUMNS = ['setting', 'p50', 'p99', 'p50', 'p99', 'in load', 'after write', 'lost', 'failed'] as const
+export const CELL_COLUMNS = ['setting', 'p50', 'p99', 'p50', 'p99', 'in load', 'after a set', 'lost', 'failed'] as const
+
+/** For the first screen. */
+export const STALE_LEGEND =
+  'Stale reads are counted in the load, and apart from it, just after a set through another process.'
 
 export const CELL_LEGEND: string =
-  'Stale: reads that missed an acknowledged write, by at most the time shown. After write: a second workload, without faults, in which each ' +
+  'Stale: reads that missed an acknowledged write, by at most the time shown. After a set: a second workload, without faults, in which each ' +
   `read follows a write of its key through another process within ${PAUSE_MS_MAX} ms. ` +
   'Lost: acknowledged updates that the final ' +
   'value lacks, and sets that lost to an older one. Siblings, repairs: reads that found ' +

@@ -4,7 +4,7 @@
 import { CALLS_MAX } from '../report/options.ts'
 import type { Grid, Section } from '../report/section.ts'
 import { adviceSections, conclusionOf, levelCaveats } from './advice.ts'
-import { CELL_COLUMNS, CELL_GROUPS, CELL_LEGEND, cellCounts, cellDetails, cellRow } from './cell-row.ts'
+import { CELL_COLUMNS, CELL_GROUPS, CELL_LEGEND, cellCounts, cellDetails, cellRow, STALE_LEGEND } from './cell-row.ts'
 import { percentileText, percentileUs, shareText, staleAfterWriteOf, staleOf } from './figures.ts'
 import { agePlots, boundPlots, distributionPlots, frontPlots, timelinePlots } from './pictures.ts'
 import type { Cell } from './run.ts'
@@ -84,7 +84,10 @@ export function tableSection(comparison: Comparison, { part, where, leftOut = []
     groups: CELL_GROUPS,
     columns: CELL_COLUMNS,
     rows: results.map(cellRow),
-    conclusion: conclusionOf(results),
+    conclusion: [
+      ...conclusionOf(results),
+      `${where ?? `Simulated, with ${comparison.cell.profile.about}`}. ${STALE_LEGEND}`,
+    ],
     continued: cellCounts(results),
     notes: [
       conditions,
