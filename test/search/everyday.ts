@@ -63,12 +63,14 @@ export function tellInbox(teller: Teller, name: string, options: MapOptions<stri
 /** One process extends a session while another logs it out. Afterwards it is gone. */
 export function tellLogout(teller: Teller, name: string, options: MapOptions<number>): Promise<void> {
   const logins = (store: Store): ReplicatedMap<number> => store.map(name, options)
+  // A handle with `resolve` refuses `expire`.
+  const { resolve: _, ...plain } = options
   return teller.inRounds(async (round) => {
     const key = `user-${round}`
     if (!(await teller.call(`${name}.set(${key})`, (store) => logins(store).set(key, 1))).isOk) return
     const how = options.mode === 'cp' || round % 2 === 0 ? {} : { level: 'one' }
     const [, deleted] = await Promise.all([
-      teller.call(`${name}.expire(${key})`, (store) => logins(store).expire(key, 600_000, how)),
+      teller.call(`${name}.expire(${key})`, (store) => store.map(name, plain).expire(key, 600_000, how)),
       sleep(Math.random() * 4).then(() => teller.call(`${name}.delete(${key})`, (store) => logins(store).delete(key))),
     ])
     const told = await teller.call(`${name}.has(${key})`, (store) => logins(store).has(key))

@@ -2,7 +2,7 @@
  * The pace of a copy: how many bytes a session, a push or an offer may have in flight to one replica.
  *
  * Each answer shows the rate at which the link has delivered since its request. The window follows that rate times a target delay,
- * which is half as long again as the link's shortest round trip. So it grows while answers come sooner, and a copy fills a link of any
+ * which on a long link is half as long again as its shortest round trip. So it grows while answers come sooner, and a copy fills a link of any
  * length with a short queue. Copies that share a line see the same queue, and need not know of each other. The rule is that of FAST
  * TCP, with the delivery rate of BBR.
  */
