@@ -366,3 +366,24 @@ test.for(Array.from({ length: STORMS }, (_, at) => at + 1))(
       expect(storm.acknowledged).toBeGreaterThan(100)
     }),
 )
+
+test('a set whose quorum has a recovering replica: is written again without undoing an update that has read it', () =>
+  inThree(async (rack) => {
+    const setter = rack.node('a').map<number>('tallies')
+    const updater = (await rack.client('f', 'abc')).map<number>('tallies')
+    await Promise.all([setter.set('k', 0), updater.get('k')])
+    rack.crash('c')
+    rack.delete('c')
+    // It cannot recover from one replica alone.
+    rack.cutLink('b', 'c')
+    void rack.named('c', 'abc').catch(() => {})
+    await sleep(10_000)
+    rack.delay('a', 'b', 100)
+    const [, result] = await Promise.all([
+      setter.set('k', 10),
+      sleep(20).then(() => updater.update('k', (count = 0) => count + 1)),
+    ])
+    expect([result, await updater.get('k')]).toEqual([11, 11])
+    rack.heal()
+    await sleep(10_000)
+  }))
