@@ -54,8 +54,8 @@ export class QuorateRateLimit {
   }
 
   async resetAll(): Promise<void> {
-    const { inFlightMax } = this.#hits.source.config.limits
-    await clearKeys(this.#hits.list('keys'), (key) => this.resetKey(key), { onProgress: () => {}, inFlightMax })
+    const { limits } = this.#hits.source.config
+    await clearKeys(this.#hits.list('keys'), (key) => this.resetKey(key), { onProgress: () => {}, limits })
   }
 
   async #count(key: string, change: number): Promise<Hits> {

@@ -40,11 +40,13 @@ const BROWSER_MS = 86_400_000
 /** A touch writes nothing if it would move the expiry by less than this share of the time to live, and by less than this time. */
 const IDLE_SHARE = 1 / 100
 const IDLE_MS_MAX = 60_000
+/** The date in the stored cookie lags by at most this share of the time to live, since processes of 0.8.0 go by it. */
+const LAG_SHARE = 1 / 10
 
 interface Renewal extends SessionData {
   readonly ttlMs: number
-  /** Whether the stored cookie differs only in its date. */
-  readonly isSame: boolean
+  /** Whether the stored cookie can stay, so that only the key's expiry changes. */
+  readonly keepsCookie: boolean
 }
 
 /** @param session the package express-session itself, whose stores have methods of their own. */
@@ -57,19 +59,19 @@ export function quorateSessions<Base extends EventEmitter>(
     // Sessions have methods, and define their stored form with `toJSON`.
     await sessions.set(id, JSON.parse(JSON.stringify(given)) as SessionData, ttlOf(given)).catch(throwRepeatable)
   }
-  // A touch changes only the key's expiry, so that is the date of the cookie.
+  // A touch may change only the key's expiry, so that is the date of the cookie.
   const read = async (id: string): Promise<SessionData | null> => {
     const { value, expiresAt } = await sessions.details(id)
     if (!value?.cookie?.expires || expiresAt === undefined) return value ?? null
     return { ...value, cookie: { ...value.cookie, expires: expiresAt.toISOString() } }
   }
-  const renew = async (id: string, { cookie, ttlMs, isSame }: Renewal): Promise<void> => {
+  const renew = async (id: string, { cookie, ttlMs, keepsCookie }: Renewal): Promise<void> => {
     const change = (stored: SessionData | undefined): SessionData | undefined => stored && { ...stored, cookie }
     const update = (): Promise<unknown> =>
       sessions
         .update(id, change, { ttlMs })
         .catch(ifRefused(() => sessions.update(id, change, { ttlMs, level: 'one' })))
-    await (isSame ? sessions.expire(id, ttlMs).catch(ifRefused(update)) : update())
+    await (keepsCookie ? sessions.expire(id, ttlMs).catch(ifRefused(update)) : update())
   }
   const touch = async (id: string, given: SessionData): Promise<void> => {
     const cookie = JSON.parse(JSON.stringify(given.cookie)) as SessionData['cookie']
@@ -78,7 +80,9 @@ export function quorateSessions<Base extends EventEmitter>(
     const { ttlMs } = ttlOf(given)
     const movesMs = Math.abs(Date.now() + ttlMs - (expiresAt?.getTime() ?? Infinity))
     const isSame = isDeepStrictEqual(settingsOf(cookie), settingsOf(value.cookie))
-    if (!isSame || movesMs >= Math.min(IDLE_SHARE * ttlMs, IDLE_MS_MAX)) await renew(id, { cookie, ttlMs, isSame })
+    if (isSame && movesMs < Math.min(IDLE_SHARE * ttlMs, IDLE_MS_MAX)) return
+    const lagMs = value.cookie?.expires ? Date.now() + ttlMs - new Date(value.cookie.expires).getTime() : 0
+    await renew(id, { cookie, ttlMs, keepsCookie: isSame && lagMs < LAG_SHARE * ttlMs })
   }
   const calls: SessionCalls = {
     get: (id, answer) => callBack(read(id), answer),

@@ -12,6 +12,7 @@ import { throwRepeatable } from '../api/calls/call-errors.ts'
 export type { AbstractDatabaseOptions, AbstractLevel } from 'abstract-level'
 
 const PAGE = 256
+const BOUND_CHARS_MAX = 256
 /** The limit of the map's bulk calls. */
 const BULK_KEYS = 100_000
 
@@ -141,10 +142,12 @@ class LevelIterator<K, V> extends AbstractIterator<QuorateLevel<K, V>, K, V> {
 /** The entries of a range. Each page is a scan of its own, so that an idle iterator holds nothing open. */
 async function* pagesOf(map: ReplicatedMap<Buffer>, { from, end }: KeyRange, reverse: boolean): AsyncGenerator<Page> {
   if (from >= end) return
-  const range = { after: textBefore(from), before: end }
+  // A bound may be longer than any key. The scan then ends a little beyond it.
+  const before = end.length > BOUND_CHARS_MAX ? `${end.slice(0, BOUND_CHARS_MAX)}\u{10FFFF}` : end
+  const range = { after: textBefore(from), before }
   for (;;) {
     const page = await Array.fromAsync(map.entries({ ...range, reverse, limit: PAGE }))
-    yield page
+    yield page.filter(([text]) => text < end)
     const last = page[PAGE - 1]
     if (last === undefined) return
     range[reverse ? 'before' : 'after'] = last[0]

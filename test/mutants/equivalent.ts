@@ -2,7 +2,6 @@
 export const EQUIVALENT: Readonly<Record<string, string>> = {
   d8ecb96c: 'only slower: the route is worked out for each call, and is the same within a turn',
   '07367c4c': 'only slower: an operation takes the read over with both answers, and finds the key absent',
-  '07b38c7f': 'a write that replaces what is held is refused in a keyspace with a type before it gets here',
   '08652eff': 'an empty list is replaced by another',
   '00c49f68': 'an acceptor that has accepted this ballot keeps its record, whatever state the request has',
   '01133fe8': 'only slower: the replica is asked for its rules with each request, and gives the same answer',

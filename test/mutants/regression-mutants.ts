@@ -124,8 +124,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'recovering-replica-reports',
     file: 'core/replica/ap-requests.ts',
-    before: ': { context: EMPTY_CONTEXT }',
-    after: ': { context: undefined }',
+    before: 'return { context: EMPTY_CONTEXT }',
+    after: 'return { context: undefined }',
     breaks: "a recovering replica says that it cannot tell what a map's write has missed",
     tests: RECOVERY,
   },

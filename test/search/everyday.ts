@@ -64,7 +64,7 @@ export function tellInbox(teller: Teller, name: string, options: MapOptions<stri
 export function tellLogout(teller: Teller, name: string, options: MapOptions<number>): Promise<void> {
   const logins = (store: Store): ReplicatedMap<number> => store.map(name, options)
   // A handle with `resolve` refuses `expire`.
-  const { resolve: _, ...plain } = options
+  const plain = 'resolve' in options ? {} : options
   return teller.inRounds(async (round) => {
     const key = `user-${round}`
     if (!(await teller.call(`${name}.set(${key})`, (store) => logins(store).set(key, 1))).isOk) return

@@ -3,6 +3,7 @@
  * not grow with the number of keys, and after an error the same call deletes the rest.
  */
 import { afterProgress, invalid, QuorateError } from '../../core/base/errors.ts'
+import type { ResolvedCore } from '../../core/model/options/options.ts'
 import { shown } from '../../core/base/shape.ts'
 import {
   atLevel,
@@ -83,11 +84,32 @@ export interface ListedKey {
   readonly isHidden?: boolean
 }
 
+type Limits = Pick<ResolvedCore, 'inFlightMax'>
+
+/** By the limits of a store: the number of its clears. Together they take half of its calls in flight. */
+const RUNNING = new WeakMap<Limits, number>()
+
 /** Resolves to the number of deleted keys. Rejects with the first error, once no call is in flight. */
 export async function clearKeys(
   keys: AsyncIterator<ListedKey>,
   remove: (key: string) => Promise<unknown>,
-  { onProgress, inFlightMax }: Pick<Clearing, 'onProgress'> & { readonly inFlightMax: number },
+  { onProgress, limits }: Pick<Clearing, 'onProgress'> & { readonly limits: Limits },
+): Promise<number> {
+  const running = (): number => RUNNING.get(limits) ?? 0
+  const half = Math.ceil(limits.inFlightMax / 2)
+  const share = (): number => Math.min(half, Math.max(AT_ONCE.min, half / running()))
+  RUNNING.set(limits, running() + 1)
+  try {
+    return await removeAll(keys, remove, { onProgress, share })
+  } finally {
+    RUNNING.set(limits, running() - 1)
+  }
+}
+
+async function removeAll(
+  keys: AsyncIterator<ListedKey>,
+  remove: (key: string) => Promise<unknown>,
+  { onProgress, share }: Pick<Clearing, 'onProgress'> & { readonly share: () => number },
 ): Promise<number> {
   let [deleted, hidden] = [0, 0]
   const errors: unknown[] = []
@@ -103,7 +125,7 @@ export async function clearKeys(
   let listed: ListedKey[] = []
   const list = async (count: number): Promise<void> => {
     try {
-      while (listed.length < Math.min(count, Math.ceil(inFlightMax / 2))) {
+      while (listed.length < Math.min(count, share())) {
         const next = await keys.next()
         if (next.done === true) return
         listed.push(next.value)

@@ -40,6 +40,8 @@ const BYTES_MAX = 64 * 1024
 export class GatheredChanges implements DeferredWrites {
   readonly #gate: CallGate
   readonly #groups = new Map<string, Group>()
+  /** By key: the names that were gathered in this turn of the event loop. */
+  readonly #names = new Map<string, Set<string>>()
 
   constructor(gate: CallGate) {
     this.#gate = gate
@@ -49,6 +51,11 @@ export class GatheredChanges implements DeferredWrites {
     return this.#groups.has(key)
   }
 
+  /** A further change of one name has to wait for the first. Alone it can be folded with others that wait (folded-changes.ts). */
+  hasGathered(key: string, { name }: PartChange): boolean {
+    return this.#names.get(key)?.has(textOf(name)) === true
+  }
+
   join(key: string, change: PartChange, gathering: Gathering): Promise<Receipt> {
     const name = textOf(change.name)
     const sizeBytes = change.name.length + (change.kind === 'put' ? change.content.length : 0)
@@ -56,17 +63,17 @@ export class GatheredChanges implements DeferredWrites {
     const fits =
       open !== undefined &&
       open.likeness.every((part, at) => part === gathering.likeness[at]) &&
-      !open.changes.has(name) &&
       open.changes.size < CHANGES_MAX &&
       open.sizeBytes + sizeBytes <= BYTES_MAX
     const group = fits ? open : this.#open(key, gathering)
     group.sizeBytes += sizeBytes
+    if (this.#names.size === 0) setImmediate(() => this.startAll())
+    this.#names.set(key, (this.#names.get(key) ?? new Set<string>()).add(name))
     return new Promise((resolve) => group.changes.set(name, { change, calledAtMs: performance.now(), resolve }))
   }
 
   #open(key: string, { likeness, send }: Gathering): Group {
     this.flush(key)
-    if (this.#groups.size === 0) setImmediate(() => this.startAll())
     const group = { likeness, send: bound(send), changes: new Map<string, GatheredChange>(), sizeBytes: 0 }
     this.#groups.set(key, group)
     this.#gate.deferredWrites.add(this)
@@ -87,6 +94,7 @@ export class GatheredChanges implements DeferredWrites {
 
   startAll(): void {
     this.#gate.deferredWrites.delete(this)
+    this.#names.clear()
     for (const key of this.#groups.keys()) this.flush(key)
   }
 }

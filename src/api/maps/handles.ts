@@ -369,7 +369,7 @@ export class KeyspaceHandles {
       successor: () => this.#mapMakerOf(name, options).backend as SharedBackend<unknown>,
     })
     const { limits, gate } = this.#parts
-    const { inFlightMax, timeoutMs: storeMs, valueBytesMax } = limits
+    const { timeoutMs: storeMs, valueBytesMax } = limits
     const [turns, timeoutMs] = [this.#turns, request.local.timeoutMs ?? storeMs]
     const { repeats } = this.#openingsOf(name)
     const copier: Copier = (value) => copyOfValue(value, valueBytesMax)
@@ -378,7 +378,7 @@ export class KeyspaceHandles {
       const copierUntilOpen = (): Copier | undefined => (binding.isOpen && turns.isIdle(name) ? undefined : copier)
       const reader = (looking: Looking): unknown => binding.reader(looking)
       const settings = {
-        inFlightMax,
+        limits,
         storeMs,
         level,
         maxStaleMs,

@@ -31,13 +31,36 @@ test('a burst of changes of one set and one map of fields: has the effect of its
 test('additions and removals in turn, as the first calls of a handle: share their writes', () =>
   inRack({}, async (rack) => {
     await rack.named('abc')
-    const [set, other] = ['a', 'b'].map((name) => rack.node(name).map<number>('sets', { type: 'set' }))
-    await Promise.all(numbers(500).map(async (at) => other?.add('k', at)))
+    const set = rack.node('a').map<number>('sets', { type: 'set' })
+    const other = rack.node('b').map<number>('sets', { type: 'set' })
+    await Promise.all(numbers(500).map((at) => other.add('k', at)))
     const before = rack.sentBytes
-    await Promise.all(numbers(500).flatMap((at) => [set?.add('k', 500 + at), set?.remove('k', at)]))
+    await Promise.all(numbers(500).flatMap((at) => [set.add('k', 500 + at), set.remove('k', at)]))
     // A write for each change would send the set 1,000 times.
     expect(rack.sentBytes - before).toBeLessThan(1_000_000)
-    expect(await other?.get('k')).toEqual(new Set(numbers(500, 500)))
+    expect(await other.get('k')).toEqual(new Set(numbers(500, 500)))
+  }))
+
+test('many changes of two fields, also as the first calls of a handle: are folded, and do not wait in turn', () =>
+  inRack({}, async (rack) => {
+    rack.spread(20)
+    await rack.named('abc')
+    const fields = rack.node('a').map<number>('fields', { type: 'map' })
+    for (const key of ['first', 'second']) {
+      const beganAtMs = performance.now()
+      await Promise.all(numbers(200).flatMap((at) => [fields.set(key, 'x', at), fields.set(key, 'y', at)]))
+      expect(performance.now() - beganAtMs).toBeLessThan(20 * 20)
+      expect(await fields.get(key)).toEqual({ x: 199, y: 199 })
+    }
+  }))
+
+test('many clears at once: share the calls that a store may have in flight', () =>
+  inRack({ inFlightMax: 2_048 }, async (rack) => {
+    await rack.named('abc')
+    const map = rack.node('a').map<number>('cache')
+    for (const part of numbers(6)) await map.setMany(numbers(1_500).map((at) => [`${part}/${at}`, at]))
+    const cleared = await Promise.all(numbers(6).map((part) => map.clear({ prefix: `${part}/` })))
+    expect(cleared).toEqual(numbers(6).map(() => 1_500))
   }))
 
 test('additions that together exceed the size of a value: only those fail that do not fit', () =>

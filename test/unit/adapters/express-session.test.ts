@@ -137,7 +137,13 @@ test('touch: writes only if the expiry moves or the cookie has changed, and get 
   const first = await vector()
   await promisify(store.touch)('slide', of(HOUR_MS + 5_000))
   expect(await vector()).toBe(first)
+  const leftIn = (stored: unknown): number =>
+    new Date((stored as { cookie: { expires: string } }).cookie.expires).getTime() - Date.now()
+  await promisify(store.touch)('slide', of(1.05 * HOUR_MS))
+  expect(leftIn(await promisify(store.get)('slide'))).toBeGreaterThan(1.04 * HOUR_MS)
+  expect(leftIn(await map.get('slide'))).toBeLessThanOrEqual(HOUR_MS)
   await promisify(store.touch)('slide', of(2 * HOUR_MS))
+  expect(leftIn(await map.get('slide'))).toBeGreaterThan(1.9 * HOUR_MS)
   const found = await promisify(store.get)('slide')
   expect(new Date(found?.cookie.expires as string).getTime() - Date.now()).toBeGreaterThan(1.9 * HOUR_MS)
   await promisify(store.touch)('slide', of(2 * HOUR_MS, DAY_MS))

@@ -10,6 +10,15 @@ inOneWorld()
 
 const cluster = sharedCluster()
 
+test('bounds that are longer than a key may be: work in both directions', async () => {
+  const level = new QuorateLevel(cluster().store.map('long'))
+  const [longest, beyond] = ['a'.repeat(1_023), `${'a'.repeat(1_000)}b`]
+  await level.batch(['a', longest, beyond].map((key) => ({ type: 'put', key, value: '' })))
+  expect(await level.keys({ lte: longest }).all()).toEqual(['a', longest])
+  expect(await level.keys({ lte: longest, reverse: true }).all()).toEqual([longest, 'a'])
+  expect(await level.keys({ lt: `a${'\u00FF'.repeat(600)}` }).all()).toEqual(['a', longest, beyond])
+})
+
 test('ranges of many pages: are read in both directions', async () => {
   const level = new QuorateLevel(cluster().store.map('level'))
   const keys = Array.from(
