@@ -65,10 +65,12 @@ test.for<Setting>([
   { storage: 'ephemeral', pods: 3, preStopMs: 3_000 },
 ])('an orderly deploy with %j: logs no warning', (setting) =>
   onPlatform(setting, async (pods, controller) => {
+    const founders = setting.storage === 'volume' ? 3 : 1
+    expect(pods.warnings.splice(0)).toEqual(Array(founders).fill(expect.stringMatching(/starts? a new cluster/)))
     controller.release = { number: 2 }
     while (!controller.isDone) await sleep(500)
     await sleep(5_000)
-    expect(pods.warnings, pods.timeline.join('\n')).toEqual([expect.stringContaining('starts a new cluster')])
+    expect(pods.warnings, pods.timeline.join('\n')).toEqual([])
   }),
 )
 

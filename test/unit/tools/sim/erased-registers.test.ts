@@ -1,6 +1,5 @@
 /** Registers that are deleted, erased and written again, in virtual time, with what acceptors remember and without. */
 import { expect, test, vi } from 'vitest'
-import { EMPTY_REGISTER } from '../../../../src/core/model/paxos/acceptor.ts'
 import { ErasedFloor } from '../../../../src/core/tombstones/erased-floor.ts'
 import { simulate } from '../../../../src/tools/sim/index.ts'
 import { faultsOf } from './judge.ts'
@@ -16,7 +15,7 @@ test('acceptors that erase registers: every history is linearizable', () => {
 })
 
 test('acceptors that forget what they have erased: some history is not', () => {
-  using _ = vi.spyOn(ErasedFloor.prototype, 'registerOf').mockReturnValue(EMPTY_REGISTER)
+  using _ = vi.spyOn(ErasedFloor.prototype, 'raise').mockReturnValue()
   let seed = 60
   while (seed < SEEDS_MAX && faultsAt(seed).length === 0) seed++
   expect(seed).toBeLessThan(SEEDS_MAX)
