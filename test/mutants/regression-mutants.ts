@@ -84,7 +84,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'second-refusal-is-certain',
     file: 'core/ap/dot-request.ts',
-    before: "this.isRetry || this.#state === 'in-doubt'",
+    before: "this.followsLostRequest || this.#state === 'repeated'",
     after: 'this.isRetry',
     breaks: 'a refusal of a repeated request says nothing of the first one',
     tests: SCENARIOS,
@@ -462,8 +462,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'renewed-update-in-doubt',
     file: 'core/ap/dot-request.ts',
-    before: '(!this.isRetry || this.#isRenewed)',
-    after: '!this.isRetry',
+    before: "failsCondition && this.#attempt !== 'retried'",
+    after: 'failsCondition && !this.isRetry',
     breaks: 'an update that a move has begun anew is repeated when its condition fails',
     tests: ['unit/core/moved-calls.test.ts'],
   },

@@ -18,18 +18,34 @@ import { silenceOf } from './orderer-wait.ts'
 import type { PutPlan } from './put-plan.ts'
 
 /**
- * How far the request has come, which says whether a dot may exist.
+ * What has become of this call's requests, which says whether a dot may exist.
  *
- * | state | requests of this call | a refusal means |
- * | --- | --- | --- |
- * | `not-asked` | none can have had an effect | |
- * | `asked` | one, to one replica | that it has assigned no dot, so another replica may |
- * | `in-doubt` | several to that replica, or one to an earlier run of it | nothing, since an earlier one may have got the dot, unless an update's condition has failed, which holds for all |
- * | `searching` | the replica of the first attempt no longer has the key, so the others are asked if they hold the write | that the next one is asked |
+ * | state | the replica | a refusal means | a close with unread requests means |
+ * | --- | --- | --- | --- |
+ * | `not-asked` | has got no request that can have an effect | | |
+ * | `asked` | has got one request | no dot | no dot |
+ * | `repeated` | has got several over one link | nothing | no dot |
+ * | `in-doubt` | has lost its link or has restarted since | nothing | nothing |
+ * | `searching` | no longer has the key, so the others are asked if they hold the write | the next one is asked | nothing |
+ * | `condition-failed` | has refused an update, and accepts no other copy of its request | | |
  *
- * A caller's retry is in doubt in every state, by its earlier attempt.
+ * Where there is no dot, the state returns to `not-asked`, and another replica may assign one. A retry is in doubt in every state but
+ * the last, by its earlier attempt.
  */
-type DotRequestState = 'not-asked' | 'asked' | 'in-doubt' | 'searching'
+type DotRequestState = 'not-asked' | 'asked' | 'repeated' | 'in-doubt' | 'searching' | 'condition-failed'
+
+/** The state after one more request. */
+const ASKED_AGAIN: Readonly<Record<DotRequestState, DotRequestState>> = {
+  'not-asked': 'asked',
+  asked: 'repeated',
+  repeated: 'repeated',
+  'in-doubt': 'in-doubt',
+  searching: 'in-doubt',
+  'condition-failed': 'condition-failed',
+}
+
+/** `renewed`: all earlier attempts were this same call, which the coordinator has restarted. `retried`: one was another call. */
+type DotAttempt = 'first' | 'renewed' | 'retried'
 
 /** The write that needs the dot. */
 export interface DotlessWrite extends Operation {
@@ -49,8 +65,7 @@ export interface BatchedRequest {
 
 export class DotRequest {
   readonly #write: DotlessWrite
-  /** Whether all earlier attempts of a retry were this same call, which the coordinator has restarted. */
-  readonly #isRenewed: boolean
+  readonly #attempt: DotAttempt
   /** The replica that was asked last: its position or -1, and the process that the request names. */
   #position = -1
   #boot: Boot | undefined
@@ -60,15 +75,12 @@ export class DotRequest {
   /** When that replica was asked first. */
   #askedAtMs = Infinity
   #isLocalBatch = false
-  /** Whether a link to it broke meanwhile, so that it may have assigned the dot and the answer was lost. */
-  #mayBeUnanswered = false
-  /** Whether the orderer has refused an update in a way that holds for all its attempts. */
-  #hasFailedCondition = false
 
   constructor(write: DotlessWrite, { isRenewed }: { readonly isRenewed: boolean }) {
     this.#write = write
-    this.#isRenewed = isRenewed
-    this.#incarnation = write.plan.coordinatingIncarnation ?? 0
+    const { coordinatingIncarnation } = write.plan
+    this.#attempt = coordinatingIncarnation === undefined ? 'first' : isRenewed ? 'renewed' : 'retried'
+    this.#incarnation = coordinatingIncarnation ?? 0
   }
 
   resume({ position, boot, askedAtMs, isLocal }: BatchedRequest): void {
@@ -94,17 +106,17 @@ export class DotRequest {
 
   /** Whether the caller has passed the identity of an earlier attempt. */
   get isRetry(): boolean {
-    return this.#write.plan.coordinatingIncarnation !== undefined
+    return this.#attempt !== 'first'
   }
 
   /** Whether an earlier attempt of the caller can have had an effect. */
   get followsAttemptInDoubt(): boolean {
-    return this.isRetry && !this.#hasFailedCondition
+    return this.isRetry && this.#state !== 'condition-failed'
   }
 
   /** Whether a request over an earlier link, or from an earlier attempt, can have got the dot. */
   get followsLostRequest(): boolean {
-    return this.isRetry || this.#mayBeUnanswered
+    return this.isRetry || this.#state === 'in-doubt'
   }
 
   /** Whether the replica in this process has yet to serve the batch. It will report the dot before its flush. */
@@ -130,25 +142,29 @@ export class DotRequest {
     const { list } = write.plan
     const position = this.#incarnation === 0 ? this.#choose(turn) : positionOf(this.#incarnation, list, view)
     const boot = position < 0 ? undefined : view.boots[list.replicas[position] as number]
-    if (boot === undefined || !(view.usable & (1 << position))) {
-      const isGone = position < 0 && list.replicas.every((replica) => view.boots[replica] !== undefined)
-      if (isGone && this.isRetry) return this.#search(turn)
-      if (this.#state !== 'not-asked' && !isGone) return
-      if (write.asked === 0 && !isGone && this.#isExpected(position, view)) turn.wait()
-      else write.fail({ code: 'QUORATE_UNAVAILABLE', why: this.#whyNoDot(isGone) }, turn)
-      return
-    }
+    if (boot === undefined || !(view.usable & (1 << position))) return this.#onNoReplica(position, turn)
     this.#position = position
     this.#incarnation = boot.incarnation
     this.#boot = boot
-    this.#enter(this.#state === 'not-asked' ? 'asked' : 'in-doubt', turn)
+    this.#enter(ASKED_AGAIN[this.#state], turn)
     write.willAsk(1 << position)
     this.#sendTo(position, turn)
   }
 
+  /** The replica at this position cannot be reached. -1: none may assign the dot, or the one that has to is not known. */
+  #onNoReplica(position: number, turn: Turn): void {
+    const write = this.#write
+    const { view } = turn
+    const isGone = position < 0 && write.plan.list.replicas.every((replica) => view.boots[replica] !== undefined)
+    if (isGone && this.isRetry) return this.#search(turn)
+    if (this.#state !== 'not-asked' && !isGone) return
+    if (write.asked === 0 && !isGone && this.#isExpected(position, view)) turn.wait()
+    else write.fail({ code: 'QUORATE_UNAVAILABLE', why: this.#whyNoDot(isGone) }, turn)
+  }
+
   /** Repeats the request to a replica that may have read it before. */
   repeat(position: number, turn: Turn): void {
-    if (this.#state !== 'searching') this.#state = this.#state === 'not-asked' ? 'asked' : 'in-doubt'
+    if (this.#state !== 'searching') this.#state = ASKED_AGAIN[this.#state]
     this.#sendTo(position, turn)
   }
 
@@ -158,7 +174,8 @@ export class DotRequest {
   }
 
   onLinkLost(position: number): void {
-    if (position === this.#position) this.#mayBeUnanswered = true
+    const isOpen = this.#state === 'asked' || this.#state === 'repeated'
+    if (isOpen && position === this.#position) this.#state = 'in-doubt'
   }
 
   /**
@@ -178,43 +195,52 @@ export class DotRequest {
     if (position === this.#position) this.#write.fail(STOPPED, turn)
   }
 
-  /**
-   * A refusal of a new write that was sent once means that it did not happen, so another replica may coordinate it.
-   * This is not certain if the replica was restarted since, or cannot tell: an earlier copy of the request may have
-   * been applied.
-   */
+  /** Whether a refusal means that there is no dot depends on its code, and on the state. */
   onRefused(position: number, code: RefusalCode, turn: Turn): void {
     if (position !== this.#position) return
-    const write = this.#write
-    write.failed |= 1 << position
+    this.#write.failed |= 1 << position
+    const failsCondition = code === 'not-current' || code === 'abstains'
     if (this.#state === 'searching') {
       this.#ignoreEarlierRefusals()
-      return this.#search(turn)
-    }
-    if (code === 'other-life') {
-      this.#mayBeUnanswered = true
-      this.#state = 'in-doubt'
-      return
-    }
-    if (code === 'abstains' && this.#hasStandIn(position, turn)) {
-      this.#hasFailedCondition = false
-      return this.#askAnother(position, turn)
-    }
-    // The replica then accepts no other copy of the request (dot-assigner.ts), as long as it is the same call.
-    this.#hasFailedCondition = (code === 'not-current' || code === 'abstains') && (!this.isRetry || this.#isRenewed)
-    const isCertain = this.#hasFailedCondition || (!this.#isRepeated && code !== 'too-late')
-    const outgrows = code === 'too-large' && write.plan.replaces === 'merges'
-    if (isCertain) write.refusedForGood |= 1 << position
-    // The value can shrink before another copy of the change arrives.
-    else if (outgrows) write.refusedForGood &= ~(1 << position)
-    const isSameElsewhere = code === 'too-many-siblings' || outgrows || this.#hasFailedCondition
-    if (isCertain && !isSameElsewhere) this.#askAnother(position, turn)
-    else write.fail(failureOf(code), turn)
+      this.#search(turn)
+    } else if (code === 'other-life') this.#state = 'in-doubt'
+    else if (code === 'abstains' && this.#hasStandIn(position, turn)) this.#askAnother(position, turn)
+    else if (failsCondition && this.#attempt !== 'retried') this.#onFailedCondition(position, turn)
+    else if (this.#mayHaveEarlierDot || code === 'too-late') this.#onRefusedInDoubt(position, code, turn)
+    else if (this.#isSameElsewhere(code)) this.#failWithoutDot(position, failureOf(code), turn)
+    else this.#askAnother(position, turn)
   }
 
-  /** Whether an earlier request may have given the write its dot. */
-  get #isRepeated(): boolean {
-    return this.isRetry || this.#state === 'in-doubt'
+  /** The replica then accepts no other copy of the request (dot-assigner.ts), as long as it is the same call. */
+  #onFailedCondition(position: number, turn: Turn): void {
+    this.#state = 'condition-failed'
+    this.#failWithoutDot(position, NOT_CURRENT, turn)
+  }
+
+  #onRefusedInDoubt(position: number, code: RefusalCode, turn: Turn): void {
+    // The value can shrink before another copy of the change arrives.
+    if (this.#outgrows(code)) this.#write.refusedForGood &= ~(1 << position)
+    this.#write.fail(failureOf(code), turn)
+  }
+
+  #failWithoutDot(position: number, failure: Failure, turn: Turn): void {
+    this.#write.refusedForGood |= 1 << position
+    this.#write.fail(failure, turn)
+  }
+
+  /** Whether a change of a typed value is refused for the size of its result. */
+  #outgrows(code: RefusalCode): boolean {
+    return code === 'too-large' && this.#write.plan.replaces === 'merges'
+  }
+
+  /** Whether the other replicas would refuse the write too. */
+  #isSameElsewhere(code: RefusalCode): boolean {
+    return code === 'too-many-siblings' || this.#outgrows(code)
+  }
+
+  /** Whether a request before the latest one may have given the write its dot. */
+  get #mayHaveEarlierDot(): boolean {
+    return this.followsLostRequest || this.#state === 'repeated'
   }
 
   #enter(state: DotRequestState, turn: Turn): void {
@@ -283,7 +309,7 @@ export class DotRequest {
     // A replica assigns no dot to a write with this mark.
     const op = this.#state === 'searching' && plan.op < UNFLUSHED ? plan.op + UNFLUSHED : plan.op
     const replaces = this.#replacesAt(position)
-    const what = { op, at, by, context, value, expires, again: this.#isRepeated, replaces }
+    const what = { op, at, by, context, value, expires, again: this.#mayHaveEarlierDot, replaces }
     turn.send(1 << position, { kind: 'assign', id, round, keyspace, key, incarnation, run, ...what })
   }
 
