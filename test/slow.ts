@@ -8,6 +8,7 @@ export const SLOW = {
   /** About ten seconds or more each. `.ci/run` includes them. */
   seconds: files(
     'search/programs/model',
+    'search/removals',
     'stories/advice/accuracy',
     'stories/backup/{ledger,restore-absent,round-trips,ways-back}',
     'stories/calls/{own-replica,retry-advice}',

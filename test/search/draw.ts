@@ -1,5 +1,5 @@
 /** Draws the plan of a seed. Each plan leaves most kinds out, so that the others meet often (Groce et al., "Swarm Testing", 2012). */
-import { Random } from '../../src/core/base/random.ts'
+import { Dice, times } from './dice.ts'
 import { NAMED_SETS, ZONE_SETS } from './levels.ts'
 import { programOf } from './programs/draw.ts'
 import type { Event as TurnEvent, Plan as PlatformPlan } from './platform/plan.ts'
@@ -30,18 +30,7 @@ import {
   type Step,
   type Style,
 } from './plan.ts'
-
-class Dice extends Random {
-  one<const T>(...choices: readonly T[]): T {
-    return this.pick(choices)
-  }
-
-  oneIn(count: number): boolean {
-    return this.below(count) === 0
-  }
-}
-
-const times = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at))
+import { mapsOfScenes, scenesOf } from './scenes.ts'
 
 /** Of twenty seeds in a row, one is played in turn and two are programs. */
 function styleOf(seed: number): Style {
@@ -49,14 +38,16 @@ function styleOf(seed: number): Style {
   return seed % 10 === 5 ? 'program' : 'overlapping'
 }
 
+const COLLECTING = new Set([7, 12, 17, 18])
+
 export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
   if (style === 'program') return { style, ...programOf(seed) }
   const dice = new Dice(seed)
   if (style === 'in-turn') return { style, seed, ...inTurn(dice) }
+  if (COLLECTING.has(seed % 20)) return { style, seed, ...ofCollection(dice) }
   if (seed % 5 === 3) return { style, seed, ...underLoad(dice) }
   if (seed % 10 === 4) return { style, seed, ...ofStarts(dice) }
   if (seed % 20 === 9 || seed % 20 === 11) return { style, seed, ...ofDeploys(dice) }
-  if (seed % 10 === 7) return { style, seed, ...ofCollection(dice) }
   const drawn = seed % 10 === 2 || seed % 10 === 6 ? overZones(dice) : overlapping(dice)
   return {
     style,
@@ -74,37 +65,30 @@ function everydayOf(dice: Dice, steps: readonly Step[]): Step[] {
   return EVERYDAY_STORIES.filter(() => dice.oneIn(2)).map((kind) => ({ kind, first: dice.below(9), forMs, atMs: 0 }))
 }
 
-/**
- * A fleet with a short grace period lives until expired values are freed and tombstones are collected. One replica misses the first
- * calls, so that hints, offers and catch-up meet both.
- */
+/** A cluster with a short grace period lives through the scenes of scenes.ts, while its keys and maps come and go. */
 function ofCollection(dice: Dice): Omit<Overlapping, 'seed'> {
-  const { bytesPerMs: _, ageMs: __, size: ___, ...drawn } = recommendedOf(dice)
-  const setting: Setting = { ...drawn, pods: dice.one(3, 4, 4), hasShortGrace: true, isTuned: true }
-  const kinds = [
-    dice.one('cut', 'outage'),
-    dice.one('crash', 'stop', 'pause', 'full disk', 'snapshot'),
-    dice.one('scale', 'rollout'),
-  ] as const
-  const events = kinds.map((kind, at): Timed => {
-    const { flaw: _flaw, ...event } = eventOf(dice, kind, setting)
-    const forMs = at === 0 ? dice.one(3_000, 12_000) : Math.min(event.forMs, 12_000)
-    return { ...event, forMs, atMs: at === 0 ? 400 : dice.below(FREEING_MS - 30_000) }
+  const { bytesPerMs: _, size: __, regionMs: ___, dnsLagMs: ____, ageMs: _____, ...drawn } = recommendedOf(dice)
+  const setting: Setting = {
+    ...drawn,
+    pods: dice.one(4, 4, 4, 5),
+    hasShortGrace: true,
+    isTuned: true,
+    ...(dice.oneIn(5) ? { hasIds: true } : { ageMs: 32_000 }),
+  }
+  const maps = mapsOfScenes(dice, setting)
+  const { steps, forMs } = scenesOf(dice, { pods: setting.pods, maps })
+  const stories = (['cache', 'fences', 'drops', 'siblings', 'leases', 'journal', 'restore'] as const).map(
+    (kind): Step => ({
+      kind,
+      first: dice.below(9),
+      forMs,
+      atMs: 0,
+    }),
+  )
+  const crashes = times(4, (): Step => {
+    return { kind: 'crash', cue: dice.one('drop', 'drop', 'erasure'), at: 0, forMs: 300, atMs: dice.below(forMs) }
   })
-  // A stand-in restarts while it holds hints.
-  events.push({ kind: 'crash', at: dice.below(setting.pods), forMs: 500, atMs: 2_500 })
-  const maps = {
-    p: { mode: 'ap', sloppy: true, ...dice.one({}, { conflicts: 'lww' }) },
-    q: dice.one<MapPlan>({ mode: 'cp' }, { mode: 'cp', leader: true }, { mode: 'ap' }),
-  } as const
-  const stories = (['cache', 'fences', 'alter and drop', 'restore'] as const).map((kind): Step => ({
-    kind,
-    first: dice.below(9),
-    forMs: FREEING_MS,
-    atMs: 0,
-  }))
-  const calls = [...callsOf(dice, { setting, maps, events }), ...streamOf(dice, maps, events)]
-  return { setting, maps, steps: [...events, ...calls, ...stories].toSorted((a, b) => a.atMs - b.atMs) }
+  return { setting, maps, steps: [...steps, ...crashes, ...stories].toSorted((a, b) => a.atMs - b.atMs) }
 }
 
 /** Half of the runs on volumes are past the time of their first start. Half of those that can shrink to one pod have a minimum for that. */
@@ -260,26 +244,29 @@ const FREEING_MS = 150_000
 
 /** A fleet without volumes is deployed several times, so that actors pass to heirs. A fault can meet each deploy. */
 function ofDeploys(dice: Dice): Omit<Overlapping, 'seed'> {
-  const { bytesPerMs: _, ...drawn } = recommendedOf(dice)
-  const hasCache = dice.oneIn(2)
-  const setting: Setting = { ...drawn, storage: dice.one('ephemeral', 'memory'), isTuned: true }
+  const { bytesPerMs: _, hasShortGrace: __, ...drawn } = recommendedOf(dice)
+  const setting: Setting = {
+    ...drawn,
+    storage: dice.one('ephemeral', 'ephemeral', 'memory'),
+    isTuned: true,
+    ...(dice.oneIn(4) && { hasShortGrace: true }),
+  }
   const deploys = times(dice.one(2, 3), (at): Timed[] => {
     const atMs = 3_000 + at * DEPLOY_MS
     const fault = eventOf(dice, dice.one('stop', 'stop', 'crash', 'outage', 'pause', 'cut', 'scale', 'reset'), setting)
-    const { flaw: __, ...flawless } = fault
+    const { flaw: _flaw, ...flawless } = fault
     const faults = dice.oneIn(3) ? [] : [{ ...flawless, atMs: atMs + dice.below(DEPLOY_MS) }]
     return [{ kind: 'rollout', at: 0, forMs: 3_000, atMs }, ...faults]
   }).flat()
   // Some or all clocks run an hour ahead, for as long as it takes to free a value.
-  const clocks = times(hasCache && setting.hasShortGrace !== true ? dice.one(0, 1, setting.pods) : 0, (at): Timed => {
+  const clocks = times(setting.hasShortGrace === true ? 0 : dice.one(0, 1, setting.pods), (at): Timed => {
     return { kind: 'wrong clock', at, byMs: 3_600_000, forMs: FREEING_MS, atMs: endOf(deploys) + DEPLOY_MS }
   })
   const maps = { p: { mode: 'ap' }, q: { mode: 'ap', type: dice.one('set', 'map') } } as const
   const stories: Step[] = [
     { kind: 'tallies', first: dice.below(9), forMs: endOf(deploys) + DEPLOY_MS - 1_000, atMs: 0 },
-    ...(hasCache
-      ? [{ kind: 'cache', first: 0, forMs: endOf(deploys) + 2 * DEPLOY_MS + FREEING_MS, atMs: 0 } as const]
-      : []),
+    { kind: 'siblings', first: dice.below(9), forMs: endOf(deploys) + 2 * DEPLOY_MS, atMs: 0 },
+    { kind: 'cache', first: 0, forMs: endOf(deploys) + 2 * DEPLOY_MS + FREEING_MS, atMs: 0 },
   ]
   const calls = [...callsOf(dice, { setting, maps, events: deploys }), ...streamOf(dice, maps, deploys)]
   return { setting, maps, steps: [...deploys, ...clocks, ...calls, ...stories].toSorted((a, b) => a.atMs - b.atMs) }

@@ -21,11 +21,14 @@ function targetsOf({ pods, plan, controller }: Site): readonly Pod[] {
   )
 }
 
-/** The pod that an event strikes. `undefined` if the event cannot happen here and now. */
-export function targetOf(site: Site, { kind, at }: Event): Pod | undefined {
+/** The pod that an event strikes, once it has its cue. `undefined` if the event cannot happen here and now. */
+export async function targetOf(site: Site, { kind, at, cue }: Event): Promise<Pod | undefined> {
   const { storage, hasIds } = site.plan.setting
+  const cued = cue && (await site.cues.next(cue))
   const targets = targetsOf(site)
-  const pod = targets[at % targets.length]
+  const first = cue === undefined ? 0 : targets.indexOf(cued as Pod)
+  if (first < 0) return undefined
+  const pod = targets[(first + at) % targets.length]
   if (kind === 'snapshot' || kind === 'all snapshots') return storage === 'volume' ? pod : undefined
   if (kind === 'full disk' || kind === 'stalled disk') return storage === 'memory' ? undefined : pod
   if (kind === 'absence') return hasIds === true || storage !== 'volume' ? undefined : pod
@@ -214,7 +217,7 @@ export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
     case 'all snapshots':
       return restoreLater(site, targetsOf(site), event)
     case 'wrong clock':
-      site.hasWrongClocks = true
+      site.noteClock(machine, byMs)
       return during(forMs, (isOn) => machine.clock.setOffset(isOn ? byMs : 0))
     case 'no DNS':
       return during(forMs, (isOn) => (pods.isDnsDown = isOn))

@@ -1,6 +1,7 @@
 /** The kinds that the search draws, and the table of how often two of them met. */
 import {
   BREAKS,
+  CUES,
   DELETES,
   EVENTS,
   FLAWS,
@@ -98,6 +99,7 @@ export const KINDS = [
   ...STARTS,
   ...SURGES,
   ...SHAPES.map((shape) => `cut: ${shape}`),
+  ...CUES.map((cue) => `cue: ${cue}`),
   ...FLAWS,
   'over 2 minutes',
 ]
@@ -114,6 +116,7 @@ export function kindsOf(step: Step, { maps, setting, load }: Overlapping): reado
   if (step.kind === 'lock' || 'first' in step) return kinds
   const more = [
     step.flaw,
+    step.cue && `cue: ${step.cue}`,
     step.kind === 'cut' ? `cut: ${step.shape}` : undefined,
     step.forMs > 120_000 ? 'over 2 minutes' : undefined,
   ]

@@ -152,7 +152,7 @@ export class Run {
   /** Resolves when an event is over, or a call has begun. */
   async #take(step: Step): Promise<void> {
     const site = this.#site
-    const fromMs = site.pods.nowMs
+    let fromMs = site.pods.nowMs
     if ('by' in step) {
       const callers = this.#callers
       const caller = callers[step.by % callers.length]
@@ -160,8 +160,9 @@ export class Run {
       void (step.kind === 'lock' ? this.calls.lock(caller, step) : this.calls.make(caller, step))
     } else if ('first' in step) await tell(step, { site, calls: this.calls, callers: () => this.#callers })
     else {
-      const pod = targetOf(site, step)
+      const pod = await targetOf(site, step)
       if (pod === undefined) return
+      fromMs = site.pods.nowMs
       const { kind, at: _at, atMs: _atMs, ...details } = step
       const named = ['rollout', 'scale', 'all snapshots', 'no DNS', ...SURGES].includes(kind) ? undefined : pod
       site.pods.note(named, `* ${kind} ${wordsOf(details)}`)

@@ -13,6 +13,7 @@ import { tellSession } from './sessions.ts'
 import type { Caller } from './site.ts'
 import { Teller, type Stage, type Told } from './teller.ts'
 import { tellInbox, tellLogout, tellTags } from './everyday.ts'
+import { tellDrops, tellLeases, tellSiblings } from './turnover.ts'
 import { tellCache, tellFences, tellTallies, tellTwins } from './years.ts'
 
 export function tell(story: Story, stage: Stage): Promise<unknown> {
@@ -49,6 +50,18 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
       return Promise.all([tellCache(teller), tellTwins(teller)])
     case 'fences':
       return Promise.all([tellFences(teller, 'fenced', {}), tellFences(teller, 'led-fenced', { leader: true })])
+    case 'drops':
+      return Promise.all([tellDrops(teller, 'dropped', {}), tellDrops(teller, 'cp-dropped', { mode: 'cp' })])
+    case 'journal':
+      return tellTransfers(teller, 0)
+    case 'siblings':
+      return tellSiblings(teller)
+    case 'leases':
+      return Promise.all([
+        tellLeases(teller, 'leases', {}),
+        tellLeases(teller, 'lww-leases', { conflicts: 'lww' }),
+        tellLeases(teller, 'cp-leases', { mode: 'cp' }),
+      ])
     case 'inbox':
       return Promise.all([tellInbox(teller, 'inbox', {}), tellInbox(teller, 'cp-inbox', { mode: 'cp' })])
     case 'logout':
@@ -238,6 +251,7 @@ async function tellAlterAndDrop(teller: Teller): Promise<void> {
   await teller.call(`alterKeyspace(scratch, ${JSON.stringify(options)})`, alter)
   await expect('first', 'an alter')
   await sleep(teller.leftMs / 2)
+  teller.stage.site.removals.allowDrop('scratch')
   const dropped = await teller.call('dropKeyspace(scratch)', (store) => store.dropKeyspace('scratch'))
   if (!dropped.isOk) return
   waiting = dropped.value.waiting

@@ -18,7 +18,11 @@ const REASONS: Readonly<Record<string, readonly RegExp[]>> = {
     /\.damaged\b/,
     /diskReads/,
   ],
-  'No run has data or processes of an older release.': [/ALL_REGISTERS|SHARED_KEY|UNRECORDED/, /#state === "unknown"/],
+  'No run has data or processes of an older release.': [
+    /ALL_REGISTERS|SHARED_KEY|UNRECORDED/,
+    /#state === "unknown"/,
+    /#hasGap/,
+  ],
   'No run turns collection off with horizonMs: 0. Such a replica deletes nothing.': [
     /#isOff|horizonMs === 0|ageMsMax === Infinity/,
   ],
@@ -36,6 +40,17 @@ const REASONS: Readonly<Record<string, readonly RegExp[]>> = {
     /paged: if \((?:pass === void 0|scan\.keyspace !== void 0)/,
     /record-eraser.ts tick: if \(page/,
     /tombstone-gc.ts answered/,
+  ],
+  'It takes older copies that confirm each other, after which no law holds.': [/#showsLostWrite/],
+  'A drop, a move or a delete has to overtake one message or page. It then leaves the record as it is.': [
+    /mergeOffered: if \(definition\d* === void 0|does not know the keyspace|the key has moved|replies\.length === 0/,
+    /#heldMs: if \(digest !== 0|#offer: if \(this\.#pass !== pass|drop: if \(bytes === 0/,
+    /#free: if \((?:record\d* === void 0|proofs\.upToMs === -Infinity)/,
+    /expired-registers.ts tick: if \(definition\d* === void 0/,
+  ],
+  'It only chooses an answer, and stores the same either way.': [/besideOf: return earlier|needsRoom: /],
+  'A scene aims at it, and misses in some blocks of 30 runs.': [
+    /isInConflict|=== "conflict"|addsProposal|awaitsDebtor|scanFoundNone|it has just started|loaded: for|#begin: if \(round\.isOver/,
   ],
   'Only a real disk, or a report, asks for it.': [/ isDue:|readStamp|get size|step\.logs\.push/],
 }

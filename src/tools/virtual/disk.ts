@@ -2,13 +2,15 @@
 import { resolve, sep } from 'node:path'
 import { invalid } from '../../core/base/errors.ts'
 import type { Random } from '../../core/base/random.ts'
+import type { RecordChange } from '../../core/model/records/record.ts'
 import { refuse } from '../../runtime/storage/disk/level-directory.ts'
 import type { Disk, Owner, Storage, StorageIdentity } from '../../runtime/storage/storage.ts'
 import { SimDisk, type DiskCopy } from '../sim/world/disk.ts'
 import { currentProcess, type VirtualProcess } from './process.ts'
 import { VirtualStorage } from './storage.ts'
 
-interface Directory {
+/** @internal */
+export interface VirtualDirectory {
   readonly identity: StorageIdentity
   readonly records: SimDisk
   isOpen: boolean
@@ -25,8 +27,10 @@ export class VirtualDisk implements Disk {
   changesMax = Infinity
   /** Whether each change is checked against the invariants of a replica (sim/world/audit.ts). */
   isAudited = true
+  /** @internal Told of each change before a directory takes it. */
+  onChange: ((change: RecordChange, directory: VirtualDirectory) => void) | undefined
   readonly #random: Random
-  readonly #directories = new Map<string, Directory>()
+  readonly #directories = new Map<string, VirtualDirectory>()
 
   constructor(random: Random) {
     this.#random = random
@@ -94,6 +98,7 @@ export class VirtualDisk implements Disk {
       disk: directory.records,
       isFull: () => this.isFull || directory.records.staged > this.changesMax,
       isAudited: this.isAudited,
+      onChange: (change) => this.onChange?.(change, directory),
       flushed: () =>
         new Promise((done) =>
           scheduler.at(scheduler.nowUs + Math.ceil(this.nextFlushMs() * 1_000), () => owner.dispatch('io', done)),
@@ -107,7 +112,12 @@ export class VirtualDisk implements Disk {
     return storage
   }
 
-  #claim({ directory: name, clusterId, replicaId, randomIdentity }: Owner & { readonly directory: string }): Directory {
+  #claim({
+    directory: name,
+    clusterId,
+    replicaId,
+    randomIdentity,
+  }: Owner & { readonly directory: string }): VirtualDirectory {
     const directory = this.#directories.get(resolve(name)) ?? {
       identity: { clusterId, replicaId, incarnation: randomIdentity() },
       records: new SimDisk(this.#random),

@@ -39,6 +39,7 @@ export interface VirtualStorageParts {
   readonly flushed: () => Promise<void>
   readonly isFull: () => boolean
   readonly isAudited: boolean
+  readonly onChange: (change: RecordChange) => void
   readonly onClosed: () => void
 }
 
@@ -148,8 +149,9 @@ export class VirtualStorage implements Storage {
   #put(entry: number): void {
     if (this.#isAbandoned) return
     const table = this.#table
-    const { disk, isAudited } = this.#parts
+    const { disk, isAudited, onChange } = this.#parts
     const change = { keyspace: table.amongOf(entry).keyspace, key: table.arena.text(entry), record: table.peek(entry) }
+    onChange(change)
     if (isAudited) disk.stageAudited(change)
     else disk.stage(change)
   }
