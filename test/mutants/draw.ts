@@ -21,7 +21,7 @@ export interface Drawn extends Span {
 
 const BOUNDS: Readonly<Record<string, string>> = { '<': '<=', '<=': '<', '>': '>=', '>=': '>' }
 
-const CHECK = /^(invariant|checkCounter|checkBallots)\(/
+const CHECK = /^(invariant|checkCounter|checkBallots|checkFreed)\(/
 
 function hashOf(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 8)

@@ -211,7 +211,16 @@ test('names: a type of the core with the name of an exported one is found, and t
       { path: 'core/base/a.ts', text: `${HEAD}${first} Turn {}\n` },
       { path: 'core/ap/b.ts', text: `${HEAD}interface Turn {}\n` },
     ]).map(({ problem }) => problem)
-  expect([found('export class'), found('interface')]).toEqual([['Turn is a type of core/base/a.ts'], []])
+  expect([found('export class'), found('interface')]).toEqual([['Turn is exported by core/base/a.ts'], []])
+})
+
+test('names: two exported functions of the core with one name are found, and a local one beside them is not', () => {
+  const found = (second: string): string[] =>
+    findings([
+      { path: 'core/base/a.ts', text: `${HEAD}export function sizeOf() {}\n` },
+      { path: 'core/ap/b.ts', text: `${HEAD}${second} sizeOf() {}\n` },
+    ]).map(({ problem }) => problem)
+  expect([found('export function'), found('function')]).toEqual([['sizeOf is exported by core/ap/b.ts'], []])
 })
 
 describe('scanner', () => {

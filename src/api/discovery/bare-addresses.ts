@@ -1,7 +1,7 @@
 /** Connects to addresses without ids: the first replica that answers reports the members. */
 import { QuorateError } from '../../core/base/errors.ts'
 import { resolveCore } from '../../core/model/options/options.ts'
-import { firstLayout } from '../../core/reconfiguration/entry.ts'
+import { anyLayout } from '../../core/reconfiguration/entry.ts'
 import { askMembers } from '../../runtime/membership/layout-query.ts'
 import { randomId, linkOptionsOf } from '../../runtime/membership/temporary-link.ts'
 import { checkClusterId } from '../../runtime/transport/address.ts'
@@ -25,7 +25,7 @@ export async function connectAt(urls: readonly string[], options: ClientOptions)
   }
   const reported = await askMembers(
     plan,
-    firstLayout(limits.timeoutMs),
+    anyLayout(limits.timeoutMs),
     () => `no member answers at ${plan.urls.join(', ')}`,
   )
   if (!(reported instanceof QuorateError)) return connect({ ...options, replicas: reported.urls }, reported)

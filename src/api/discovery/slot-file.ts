@@ -14,7 +14,7 @@ import type { RecordWrite } from '../../core/model/records/record.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
 import type { FormerReplica } from '../../core/offers/earlier-data.ts'
 import { readSelf } from '../../core/recovery/boot-counter.ts'
-import { folderOf, givenUp, vacated, withoutData, type Slot } from '../../core/fleet/folder-state.ts'
+import { folderOf, givenUpSlot, vacated, withoutData, type Slot } from '../../core/fleet/folder-state.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
 import { randomId } from '../../runtime/membership/temporary-link.ts'
 import { fileSystem } from '../../runtime/storage/disk/file-system.ts'
@@ -184,7 +184,7 @@ export class SlotFolder {
       mayHaveForked: slot.hasServedAlone === true || at > 0,
     }))
     this.#former = writes === 'local' ? earlier : [...earlier, ...added]
-    await this.write(givenUp(slot))
+    await this.write(givenUpSlot(slot))
     if (incarnations.length === 0) await this.#disk.erase(this.#replica)
     return this.#setAside()
   }

@@ -1,5 +1,11 @@
 /** What a change of a keyspace's options says beside its result: what it gives up, or what serves while it is refused. */
-import { keyspacesOf, survivalLost, survivalOf, type FrozenCluster, type Survival } from '../../core/advice/survival.ts'
+import {
+  keyspaceByZone,
+  survivalLost,
+  survivalOf,
+  type FrozenCluster,
+  type Survival,
+} from '../../core/advice/survival.ts'
 import { QuorateError, restated } from '../../core/base/errors.ts'
 import { isCount } from '../../core/model/options/copies.ts'
 import { optionsFingerprint, type KeyspaceDefinition } from '../../core/model/options/keyspace-definition.ts'
@@ -9,7 +15,7 @@ import type { Level, Levels } from '../../core/model/quorum/level.ts'
 /** `undefined` if some zone cannot form the quorums. */
 export function survivalIfFormed(definition: KeyspaceDefinition, cluster: FrozenCluster): Survival | undefined {
   try {
-    return survivalOf(keyspacesOf(definition, cluster), cluster.membership)
+    return survivalOf(keyspaceByZone(definition, cluster), cluster.membership)
   } catch (error) {
     if (error instanceof QuorateError) return undefined
     throw error

@@ -1,6 +1,6 @@
 /** The warning of a replica with an id that serves no map yet, since an initial member may have the data (core/recovery/standing.ts). */
 import { isIn } from '../../core/model/membership/member-set.ts'
-import { namesOf } from '../../core/fleet/replica-view.ts'
+import { memberNamesOf } from '../../core/fleet/replica-view.ts'
 import type { Wiring } from './wiring.ts'
 
 export function awaitedFounders({ replica, membership, coordinator, engine }: Wiring): readonly string[] {
@@ -13,7 +13,7 @@ export function awaitedFounders({ replica, membership, coordinator, engine }: Wi
   )
   if (silent.length === 0) return []
   return [
-    `this replica has no data, and serves no map until every initial member has answered once. Start ${namesOf(membership.layout, silent)}. ` +
+    `this replica has no data, and serves no map until every initial member has answered once. Start ${memberNamesOf(membership.layout, silent)}. ` +
       'Remove a member that will never start with quorate members --remove',
   ]
 }

@@ -1,6 +1,6 @@
 /** What a closing node leaves behind: unfinished work, and keys that no other process has taken. */
 import { QuorateError } from '../../core/base/errors.ts'
-import { namesOf, notServing } from '../../core/fleet/replica-view.ts'
+import { memberNamesOf, notServing } from '../../core/fleet/replica-view.ts'
 import { hasRole } from '../../core/model/membership/layout.ts'
 import { viewOf } from './local-view.ts'
 import type { Wiring } from './wiring.ts'
@@ -36,7 +36,7 @@ export function dataLossWarning(wiring: Wiring): QuorateError | undefined {
   const others = [...new Set([...notServing(view), ...resting])].filter((member) => member !== index)
   const hasSingleCopies = layout.now.holders.length > 1 && view.hasOnlyCopy()
   if (others.length === 0 && !hasSingleCopies) return undefined
-  const why = hasSingleCopies ? 'some of them have no other copy' : `${namesOf(layout, others)} cannot serve them`
+  const why = hasSingleCopies ? 'some of them have no other copy' : `${memberNamesOf(layout, others)} cannot serve them`
   const message =
     `replica ${wiring.name} closes although no other process has taken its keys, and ${why}: ` +
     'its data is in memory, so acknowledged writes may be lost'

@@ -10,7 +10,7 @@ import { definitionText, type KeyspaceDefinition } from '../../core/model/option
 import type { Membership } from '../../core/model/membership/membership.ts'
 import type { PreferenceList } from '../../core/model/membership/placement.ts'
 import type { Level, Levels } from '../../core/model/quorum/level.ts'
-import { count, firstPositions } from '../../core/model/quorum/quorum.ts'
+import { count, firstPositions, type PositionSet } from '../../core/model/quorum/quorum.ts'
 import { isCount } from '../../core/model/options/copies.ts'
 import { QuorateError } from '../../core/base/errors.ts'
 import type { Duty } from '../../runtime/links/replica-refusals.ts'
@@ -98,16 +98,16 @@ export class MarginGauge {
   served(definition: KeyspaceDefinition, { read, write }: Levels, nowMs: number): readonly Served[] {
     const keyspace = this.#keyspace(definition)
     if (keyspace === undefined) return []
-    const servedBy = (duty: Duty, isMet: (list: PreferenceList, positions: number) => boolean): Served => {
+    const servedBy = (duty: Duty, isMet: (list: PreferenceList, positions: PositionSet) => boolean): Served => {
       const failing = keyspace.coveringLists().filter((list) => !isMet(list, this.#serving(list, duty, nowMs)))
       if (failing.length === 0) return 'here'
       const othersOf = (list: PreferenceList): number =>
         firstPositions(list.replicas.length) & ~this.#serving(list, duty, nowMs)
       return failing.some((list) => isMet(list, othersOf(list))) ? 'elsewhere' : 'nowhere'
     }
-    const reads = (list: PreferenceList, positions: number): boolean =>
+    const reads = (list: PreferenceList, positions: PositionSet): boolean =>
       keyspace.readChoice(list, read).quorum.met(positions)
-    const writes = (list: PreferenceList, positions: number): boolean =>
+    const writes = (list: PreferenceList, positions: PositionSet): boolean =>
       keyspace.writeChoice(list, write).quorum.met(positions)
     try {
       const isUnsure = (list: PreferenceList): boolean => this.#isUnsure(keyspace, list, { level: read, nowMs })

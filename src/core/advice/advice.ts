@@ -7,7 +7,7 @@ import type { SampledRead } from '../protocol/sample-message.ts'
 import type { LevelQuorum } from '../requests/keyspace.ts'
 import { candidatesFor, type CandidateSetting, type Subject } from './candidates.ts'
 import { estimate, type Estimate } from './estimate.ts'
-import { givenUp, isAsSturdy, keepsZones, survivedByAllCalls, zonesOfHolders, type Survival } from './survival.ts'
+import { givenUp, isAsSturdy, keepsZones, survivedByAllCalls, distinctZonesOf, type Survival } from './survival.ts'
 import { SampledTraffic, type ProcessSample } from './traffic.ts'
 
 /**
@@ -134,7 +134,7 @@ export function* adviceFor(watched: WatchedTraffic): Generator<undefined, Advice
   const { definition, membership, durationMs, unknown } = watched
   const { layout } = membership
   const all = watched.periods.flat().filter(({ sample }) => sample.readCount + sample.writeCount > 0)
-  const zones = new Set([...all.map(({ zone }) => zone), ...zonesOfHolders(membership)])
+  const zones = new Set([...all.map(({ zone }) => zone), ...distinctZonesOf(membership)])
   const candidates = candidatesFor({ ...watched, zones: [...zones] })
   const [{ keyspaceIn: present }] = candidates
   const periods: SampledTraffic[] = []
@@ -171,7 +171,7 @@ export function* adviceFor(watched: WatchedTraffic): Generator<undefined, Advice
     durationMs,
     ...counts,
     processes: [...new Set(all.map(({ name }) => name))].toSorted(),
-    zones: zonesOfHolders(membership),
+    zones: distinctZonesOf(membership),
     settings: rows.map(({ setting }) => setting),
     today,
     recommended: best?.setting,

@@ -5,7 +5,7 @@ import { isCount } from '../model/options/copies.ts'
 import type { KeyspaceDefinition } from '../model/options/keyspace-definition.ts'
 import type { Level } from '../model/quorum/level.ts'
 import { majorityOf } from '../model/quorum/quorum.ts'
-import { keyspacesOf, survivalOf, type FrozenCluster, type KeyspaceIn, type Survival } from './survival.ts'
+import { keyspaceByZone, survivalOf, type FrozenCluster, type KeyspaceIn, type Survival } from './survival.ts'
 
 /** A keyspace in one layout, which must not change meanwhile. */
 export interface Subject extends FrozenCluster {
@@ -39,7 +39,7 @@ export function candidatesFor(subject: Subject): readonly [CandidateSetting, ...
   const { definition, membership } = subject
   const { revised: _, ...effective } = inEffect(definition, membership.layout)
   const { n } = effective
-  const present = keyspacesOf(definition, subject)
+  const present = keyspaceByZone(definition, subject)
   const isTried = (count: number): boolean => n <= ALL_COUNTS_MAX || [1, 2, majorityOf(n), n - 1, n].includes(count)
   const counts = Array.from({ length: n }, (__, index) => index + 1).filter(isTried)
   const lists = present('').coveringLists()
@@ -62,7 +62,7 @@ export function candidatesFor(subject: Subject): readonly [CandidateSetting, ...
   }
   const others = pairs.flatMap(([read, write]) => {
     try {
-      return [proved([read, write], keyspacesOf({ ...effective, read, write }, subject))]
+      return [proved([read, write], keyspaceByZone({ ...effective, read, write }, subject))]
     } catch (error) {
       // A zone without a copy of some key has no local quorum.
       if (error instanceof QuorateError && error.code === 'QUORATE_INVALID_OPTION') return []

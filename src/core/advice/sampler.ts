@@ -22,6 +22,7 @@ import type {
 import type { Now, Step } from '../protocol/step.ts'
 import type { GetCall, PutCall } from '../requests/coordinator-calls.ts'
 import type { WriteClock } from '../requests/write-clock.ts'
+import type { PositionSet } from '../model/quorum/quorum.ts'
 
 export interface SamplerHost {
   readonly peers: Peers
@@ -41,7 +42,7 @@ interface Awaited {
   readonly sentAtMs: number
   readonly deadlineMs: number
   /** The positions that have yet to answer. */
-  positions: number
+  positions: PositionSet
   readonly times: (number | undefined)[]
   readonly write?: SampledWrite
   readonly timing?: Mutable<WriteTiming>

@@ -36,7 +36,7 @@ interface Choice extends ReadsAndWrites<LevelQuorum> {
   readonly list: PreferenceList
 }
 
-export function keyspacesOf(definition: KeyspaceDefinition, { membership, isFleet }: FrozenCluster): KeyspaceIn {
+export function keyspaceByZone(definition: KeyspaceDefinition, { membership, isFleet }: FrozenCluster): KeyspaceIn {
   const byZone = new Map<string, Keyspace>()
   const resolved = { definition, repair: undefined, timeoutMs: undefined }
   return (zone) => {
@@ -45,7 +45,7 @@ export function keyspacesOf(definition: KeyspaceDefinition, { membership, isFlee
   }
 }
 
-export function zonesOfHolders({ layout, members }: Membership): readonly string[] {
+export function distinctZonesOf({ layout, members }: Membership): readonly string[] {
   return [...new Set(layout.now.holders.map((holder) => members[holder]?.zone ?? ''))].toSorted()
 }
 
@@ -57,7 +57,7 @@ export function zonesOfHolders({ layout, members }: Membership): readonly string
 export function survivalOf(
   keyspaceIn: KeyspaceIn,
   membership: Membership,
-  callers: readonly string[] = zonesOfHolders(membership),
+  callers: readonly string[] = distinctZonesOf(membership),
 ): Survival {
   const { layout, members } = membership
   const isCp = keyspaceIn('').definition.mode === 'cp'
@@ -79,7 +79,7 @@ export function survivalOf(
     // A call of a CP keyspace needs both phases.
     return isCp ? { reads: Math.min(reads, writes), writes: Math.min(reads, writes) } : { reads, writes }
   }
-  const zones = zonesOfHolders(membership)
+  const zones = distinctZonesOf(membership)
   const losses = zones.map((zone) => ({ zone, ...spareWithout(zone) }))
   const survived = (side: keyof ReadsAndWrites<unknown>): string[] =>
     losses.filter((loss) => loss[side] >= 0).map(({ zone }) => zone)

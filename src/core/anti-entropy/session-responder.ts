@@ -49,7 +49,7 @@ export const SESSION_LIMITS: SessionLimits = { sizeBytesMax: 65_536, entriesMax:
 const LIST_AT = 8
 
 /** Whether the records below a node are listed instead of compared further. */
-export function isSmall(tree: HashTree, node: number): boolean {
+export function isListed(tree: HashTree, node: number): boolean {
   return !tree.hasChildren(node) || tree.countBelow(node) <= LIST_AT
 }
 
@@ -143,7 +143,7 @@ export class SessionResponder {
         at: CHILDREN * done,
         salt: question.id,
       })) {
-        if (isSmall(tree, child)) {
+        if (isListed(tree, child)) {
           ranges.push(rangeOf(child))
         } else {
           nodes.push(child)

@@ -33,7 +33,7 @@ import type {
   RangeList,
   Transferred,
 } from '../model/hash-tree/session-message.ts'
-import { childrenThatDiffer, isSmall, nodesIn, type SessionLimits } from './session-responder.ts'
+import { childrenThatDiffer, isListed, nodesIn, type SessionLimits } from './session-responder.ts'
 import type { Found, FoundHashes, FoundRecords, Lookup } from '../model/hash-tree/record-lookup.ts'
 import type { SharedPartitions } from './shared-partitions.ts'
 import { OpenRequests, type RequestTiming } from './open-requests.ts'
@@ -345,7 +345,7 @@ export class AntiEntropySession {
   /** A node whose hash differs between the replicas. */
   #differs(copies: number, node: number): void {
     const tree = this.#config.hashTrees.treeOf(copies)
-    if (isSmall(tree, node)) this.#ranges.push({ copies, of: rangeOf(node) })
+    if (isListed(tree, node)) this.#ranges.push({ copies, of: rangeOf(node) })
     else this.#nodes.push({ copies, of: node })
   }
 

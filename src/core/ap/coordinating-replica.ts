@@ -32,7 +32,7 @@ import type { LevelQuorum } from '../requests/keyspace.ts'
 /** What narrows the choice of a coordinating replica. */
 interface Wanted {
   /** Positions that have refused the write. */
-  readonly refused?: number
+  readonly refused?: PositionSet
   /** The quorum of the write. Its replicas are preferred, so that the write depends on no others. */
   readonly quorum?: Quorum
   /** The zone that orders the update. */

@@ -15,6 +15,7 @@ import type { Operation } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
 import { Batch, timesOf, type BatchAnswer, type Pending } from './batch.ts'
 import type { Route } from './route.ts'
+import type { PositionSet } from '../model/quorum/quorum.ts'
 
 /** Stands for the digest of a local record, which is computed only if there is another one to compare. */
 const LOCAL = -1
@@ -27,7 +28,7 @@ export class PendingGet implements Pending, GetResult {
   readonly startedAtMs: number
   readonly deadlineMs: number
   dueAtMs: number = Infinity
-  answered = 0
+  answered: PositionSet = 0
   receipt!: Receipt
   /** What all answers so far agree on, and the positions that have sent the record. */
   record: StoredRecord | undefined = undefined

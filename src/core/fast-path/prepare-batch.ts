@@ -12,6 +12,7 @@ import { preparePlanOf } from '../updates/proposer.ts'
 import type { Bid, UpdateRound } from '../requests/update-round.ts'
 import { Batch, deadlineOf, timesOf, type BatchAnswer, type Pending } from './batch.ts'
 import type { Route } from './route.ts'
+import type { PositionSet } from '../model/quorum/quorum.ts'
 
 class PendingPrepare implements Pending, GetResult {
   readonly kind = 'get'
@@ -22,7 +23,7 @@ class PendingPrepare implements Pending, GetResult {
   readonly startedAtMs: number
   readonly deadlineMs: number
   dueAtMs: number = Infinity
-  answered = 0
+  answered: PositionSet = 0
   receipt!: Receipt
   /** What all answers so far agree on, and the positions that have sent the record. */
   record: StoredRecord | undefined = undefined

@@ -26,7 +26,7 @@ class PendingProposal implements Pending, PutResult {
   readonly startedAtMs: number
   readonly deadlineMs: number
   dueAtMs: number = Infinity
-  answered = 0
+  answered: PositionSet = 0
   receipt!: Receipt
 
   constructor(call: PutCall, route: Route, id: number, queued: Operation | undefined, now: Now) {

@@ -16,6 +16,7 @@ import type { Operation } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
 import { Batch, deadlineOf, timesOf, type BatchAnswer, type Pending } from './batch.ts'
 import type { Route } from './route.ts'
+import type { PositionSet } from '../model/quorum/quorum.ts'
 
 const NO_ANSWERS: never[] = []
 
@@ -27,7 +28,7 @@ export class PendingRegisterRead implements Pending, RegisterResult {
   readonly startedAtMs: number
   readonly deadlineMs: number
   dueAtMs: number = Infinity
-  answered = 0
+  answered: PositionSet = 0
   receipt!: Receipt
   /** By position, until the call ends. */
   answers: (ReadRegisterOk | undefined)[] = []

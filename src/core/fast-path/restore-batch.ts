@@ -14,6 +14,7 @@ import type { Receipt } from '../requests/receipt.ts'
 import { deadlineOf, timesOf, type BatchAnswer } from './batch.ts'
 import type { Route } from './route.ts'
 import { WriteBatch, type PendingWrite } from './write-batch.ts'
+import type { PositionSet } from '../model/quorum/quorum.ts'
 
 class PendingRestore implements PendingWrite, GetResult {
   readonly kind = 'get'
@@ -25,7 +26,7 @@ class PendingRestore implements PendingWrite, GetResult {
   readonly startedAtMs: number
   readonly deadlineMs: number
   dueAtMs: number = Infinity
-  answered = 0
+  answered: PositionSet = 0
   receipt!: Receipt
   /** The positions that have the saved record already. */
   holders = 0

@@ -6,7 +6,7 @@
  */
 import { hasRole, presentIn, type Member } from '../model/membership/layout.ts'
 import { isIn } from '../model/membership/member-set.ts'
-import { hasMajority, namesOf, notServing, type ReplicaView } from './replica-view.ts'
+import { hasMajority, memberNamesOf, notServing, type ReplicaView } from './replica-view.ts'
 import { STEP_ROUND_TRIPS } from '../reconfiguration/session-round.ts'
 import { LINGER_BEATS, STEADY_BEATS } from './timing.ts'
 import { USUAL_COPIES } from '../model/options/quorum-options.ts'
@@ -222,7 +222,7 @@ function isStillNeeded({ view, staying, isLate, hadSuccessor }: Facts): boolean 
 }
 
 function silenceOf(layout: ReplicaView['layout'], members: readonly number[]): string {
-  return `${namesOf(layout, members)} ${members.length === 1 ? 'does' : 'do'} not respond`
+  return `${memberNamesOf(layout, members)} ${members.length === 1 ? 'does' : 'do'} not respond`
 }
 
 function obstacleTo(view: ReplicaView, staying: readonly number[]): string {
@@ -231,10 +231,10 @@ function obstacleTo(view: ReplicaView, staying: readonly number[]): string {
   if (impasse !== '' || refusal !== '') return impasse || refusal
   const canTakeOver = mayShrink(view) && staying.length > 0
   if (canTakeOver && staying.length === 1 && layout.target.length > 1 && !away.includes(staying[0] as number))
-    return `${namesOf(layout, staying)} alone would have every write on one disk. If the service runs so few processes, set QUORATE_MIN_PROCESSES=1`
+    return `${memberNamesOf(layout, staying)} alone would have every write on one disk. If the service runs so few processes, set QUORATE_MIN_PROCESSES=1`
   if (away.length > 0) return silenceOf(layout, away)
   if (layout.next !== undefined) return 'the others are still copying its keys'
   return canTakeOver
-    ? `the time was too short for ${namesOf(layout, staying)} to take over`
+    ? `the time was too short for ${memberNamesOf(layout, staying)} to take over`
     : 'no other process is there to take its keys'
 }

@@ -117,7 +117,7 @@ export function localSlot(bootstrapNumber: number): Slot {
 }
 
 /** The slot of a process that founds a cluster, joins one, or replaces a member. */
-export function claimed(
+export function claimedSlot(
   place: Pick<Slot, 'id' | 'bootstrapNumber' | 'size' | 'processName' | 'peers' | 'chosenIn'>,
 ): Slot {
   return { ...place, isSettled: false }
@@ -146,13 +146,13 @@ export function withoutData(slot: Slot): Slot {
 }
 
 /** The members have removed or replaced the replica, or the process gives its slot up. */
-export function givenUp(slot: Slot): Slot {
+export function givenUpSlot(slot: Slot): Slot {
   return { ...slot, isSettled: true, isOut: true }
 }
 
 /** The replica has left in good order. */
 export function vacated(slot: Slot, { isHandedOver }: { readonly isHandedOver: boolean }): Slot {
-  return { ...givenUp(slot), isHandedOver }
+  return { ...givenUpSlot(slot), isHandedOver }
 }
 
 /**

@@ -31,7 +31,7 @@ export interface ReplicaView {
   readonly isDurable: boolean
 }
 
-export function namesOf({ members }: ClusterLayout, indexes: readonly number[]): string {
+export function memberNamesOf({ members }: ClusterLayout, indexes: readonly number[]): string {
   return indexes
     .map((member) => publicName(members[member] as Member))
     .toSorted()
@@ -73,7 +73,7 @@ export function whyNotReady(
   if (own === undefined || own.isLeaving === true) return 'it hands its keys over, and then joins again'
   if (own.intent !== undefined || isIn(refusing, index)) return 'it is catching up with the members'
   const deaf = now.holders.filter((holder) => holder !== index && isIn(reached & ~dialing, holder))
-  if (deaf.length > 0) return `${namesOf(layout, deaf)} cannot reach this process. Check its address and port`
+  if (deaf.length > 0) return `${memberNamesOf(layout, deaf)} cannot reach this process. Check its address and port`
   const isNews = view.announcedForMs < heartbeatMs && now.holders.some((one) => one !== index && isIn(reached, one))
   if (!isNewcomer) return isNews ? 'clients are still learning its new address' : undefined
   if (impasse !== '') return `it cannot get its keys: ${impasse}`
@@ -81,9 +81,9 @@ export function whyNotReady(
     const { isLeaving = false, intent } = members[member] as Member
     return hasRole(layout, member) && (isLeaving || intent !== undefined)
   })
-  if (leaving.length > 0) return `the keys of ${namesOf(layout, leaving)} are being handed over`
+  if (leaving.length > 0) return `the keys of ${memberNamesOf(layout, leaving)} are being handed over`
   const short = notServing(view).filter((holder) => members[holder]?.isUnfit !== true)
-  if (short.length > 0) return `it waits for ${namesOf(layout, short)} to serve again, or to be left out`
+  if (short.length > 0) return `it waits for ${memberNamesOf(layout, short)} to serve again, or to be left out`
   const isLeftOut = target.length >= (fleet?.size ?? Infinity) || (hasZones(layout) && lacksZone(layout, index))
   const isSpare = !target.includes(own.id) && isLeftOut
   if (isSpare) return layout.next === undefined ? undefined : 'other members are moving keys'
@@ -94,8 +94,8 @@ export function whyNotReady(
 }
 
 export function givingUp(layout: ClusterLayout, members: readonly number[]): string {
-  if (layout.isForced !== true) return `the members are removing ${namesOf(layout, members)}`
-  return `quorate recover is giving up ${namesOf(layout, members)}, and waits until their leases have ended`
+  if (layout.isForced !== true) return `the members are removing ${memberNamesOf(layout, members)}`
+  return `quorate recover is giving up ${memberNamesOf(layout, members)}, and waits until their leases have ended`
 }
 
 function noMajority(layout: ClusterLayout, away: readonly number[]): string {
@@ -104,5 +104,5 @@ function noMajority(layout: ClusterLayout, away: readonly number[]): string {
   const remedy =
     'Check the network to them. Start them on their data, without waiting for this one (podManagementPolicy: Parallel). ' +
     'Only if they are lost for good, give them up with quorate recover'
-  return `${namesOf(layout, away)} cannot be reached. ${remedy}`
+  return `${memberNamesOf(layout, away)} cannot be reached. ${remedy}`
 }

@@ -16,7 +16,7 @@ export interface Need {
 
 export class Fallbacks {
   /** The positions of the key's own replicas. */
-  readonly primaries: number
+  readonly primaries: PositionSet
   readonly #list: PreferenceList
   /** By position of the fallback: the position of the primary that it replaces. */
   readonly #ownerOf = new Map<number, number>()
@@ -33,14 +33,14 @@ export class Fallbacks {
   }
 
   /** The primaries in a set of positions, and those that fallbacks in the set replace. */
-  cover(positions: PositionSet): number {
+  cover(positions: PositionSet): PositionSet {
     let covered = positions & this.primaries
     for (const [fallback, owner] of this.#ownerOf) if (positions & (1 << fallback)) covered |= 1 << owner
     return covered
   }
 
   /** The primaries of `needy` that members in `able` could replace. Primaries that the quorum needs come first. */
-  coverable(needy: number, able: number, need: Need): number {
+  coverable(needy: PositionSet, able: PositionSet, need: Need): PositionSet {
     const free = this.#freeOf(able).length
     if (count(needy) <= free) return needy
     let wanted = choose(need.quorum, positionsOf(needy), need.have) ?? 0
@@ -53,7 +53,7 @@ export class Fallbacks {
    * Assigns fallbacks in `able` to as many primaries of `needy` as possible, and returns the positions of these
    * fallbacks.
    */
-  assign(needy: number, able: number, need: Need): number {
+  assign(needy: PositionSet, able: PositionSet, need: Need): PositionSet {
     if (needy === 0) return 0
     const free = this.#freeOf(able)
     let assigned = 0
@@ -65,7 +65,7 @@ export class Fallbacks {
     return assigned
   }
 
-  #freeOf(able: number): number[] {
+  #freeOf(able: PositionSet): number[] {
     return positionsOf(able & ~this.primaries).filter((position) => !this.#ownerOf.has(position))
   }
 

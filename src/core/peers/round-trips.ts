@@ -7,6 +7,7 @@
  */
 import { LatencySamples } from '../base/latency-samples.ts'
 import { MEMBERS_MAX } from '../model/membership/member-set.ts'
+import type { PositionSet } from '../model/quorum/quorum.ts'
 
 /** The number of calls observed at a time. A prime, so that ids with any step use all slots. */
 const SLOTS = 61
@@ -21,7 +22,7 @@ export interface Asking {
   readonly id: number
   readonly list: { readonly replicas: readonly number[] }
   /** Positions in the list. */
-  readonly asked: number
+  readonly asked: PositionSet
 }
 
 export class RoundTrips {

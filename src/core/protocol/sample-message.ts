@@ -3,6 +3,7 @@
  *
  * A sample has no key and no value. All its instants are on the monotonic clock of the process that took it.
  */
+import type { PositionSet } from '../model/quorum/quorum.ts'
 
 /** The most writes that one sample may have. */
 export const SAMPLED_WRITES_MAX = 4_096
@@ -23,7 +24,7 @@ export interface SampledRead {
 /** How the replicas have answered a write. The times count from when it was sent. */
 export interface WriteTiming {
   /** The positions that could be reached then. */
-  readonly usable: number
+  readonly usable: PositionSet
   /** The position of the coordinating replica; `undefined` for a write without a dot. */
   readonly first: number | undefined
   /** When the dot came; 0 without one. */

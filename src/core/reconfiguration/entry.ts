@@ -73,7 +73,7 @@ export function hasChanged({ layout: { number, members, founders } }: ReportedLa
 }
 
 /** Takes the first layout. With a time limit it also waits for addresses at which no process listens yet. */
-export function firstLayout(withinMs?: number): EntryRule {
+export function anyLayout(withinMs?: number): EntryRule {
   return ({ known, hasFailed, isRefused, quietMs }, elapsedMs) => {
     if (known !== undefined) return { kind: 'found', known }
     const isOver =
@@ -107,7 +107,7 @@ export function joining({ id, zone, url, addsItself, hasDrawnId }: Joiner): Entr
  * member. Keeps asking while all members of that cluster are among the peers, since it may be about to add this replica.
  */
 export function ownCluster(id: string, assumed: ClusterLayout): EntryRule {
-  const first = firstLayout()
+  const first = anyLayout()
   let dialedAtMs = 0
   let linkedAtMs: number | undefined
   return (replies, elapsedMs) => {

@@ -20,7 +20,7 @@ import type { PreferenceList } from '../model/membership/placement.ts'
 import type { Answer } from '../protocol/message.ts'
 import { refusalText, type Refusal, type RefusalCode } from '../protocol/refusal.ts'
 import { Reply, type Now, type Step } from '../protocol/step.ts'
-import { count, type Quorum } from '../model/quorum/quorum.ts'
+import { count, type Quorum, type PositionSet } from '../model/quorum/quorum.ts'
 import type { Call } from './coordinator-calls.ts'
 import { parseOperationName } from './operation-name.ts'
 import type { Turn } from './turn.ts'
@@ -90,11 +90,11 @@ export abstract class Operation {
   /** Set once its quorum no longer holds. It then sends nothing more, and restarts after a turn (coordinator/restarts.ts). */
   isOutdated = false
   /** Positions that were asked anything; that answered as needed; that cannot answer any more. */
-  asked = 0
-  answered = 0
-  failed = 0
+  asked: PositionSet = 0
+  answered: PositionSet = 0
+  failed: PositionSet = 0
   /** Positions that have refused and certainly did not apply the request. */
-  refusedForGood = 0
+  refusedForGood: PositionSet = 0
   /** Numbers the requests of this operation, so that late answers to earlier ones are recognised. */
   round = 0
   /** Milliseconds until each position's first answer. */
@@ -185,12 +185,12 @@ export abstract class Operation {
   }
 
   /** Positions that answered as the quorum counts them. */
-  protected get counted(): number {
+  protected get counted(): PositionSet {
     return this.answered
   }
 
   /** Positions that were asked and may still answer. */
-  get possible(): number {
+  get possible(): PositionSet {
     return this.asked & ~this.failed
   }
 

@@ -45,11 +45,11 @@ export interface ReceiptFacts {
   readonly standIns: Readonly<Record<string, string>>
   readonly asked: PositionSet
   /** Positions known to hold the result. */
-  readonly current: number
+  readonly current: PositionSet
   /** `current`, plus positions for which a hint counted. */
-  readonly counted: number
+  readonly counted: PositionSet
   readonly stale: PositionSet
-  readonly repaired: number
+  readonly repaired: PositionSet
   readonly tookMs: readonly number[]
   readonly ms: number
   /** Whether the result is known to be on a write quorum. */

@@ -33,7 +33,7 @@ export class Bid implements UpdateLevels {
   }
 }
 
-export const PREEMPTED = {
+export const INTERPOSED = {
   code: 'QUORATE_CONDITION_FAILED',
   why: 'another update of the key has come between',
 } as const

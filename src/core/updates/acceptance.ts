@@ -29,7 +29,7 @@ type Head = Pick<AcceptUpdate, 'id' | 'keyspace' | 'key' | 'asOf'>
 export class Acceptance {
   readonly round: UpdateRound
   readonly quorum: Quorum
-  asked = 0
+  asked: PositionSet = 0
   accepted = 0
   committed = 0
   readonly #ifCurrent: boolean

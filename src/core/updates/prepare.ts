@@ -14,7 +14,7 @@ import type { PrepareUpdate } from '../protocol/update-message.ts'
 import type { OperationAnswer } from '../requests/operation.ts'
 import type { Turn } from '../requests/turn.ts'
 import { isStrictUpdate } from './round-quorum.ts'
-import { PREEMPTED, PREPARING, type UpdateRound } from '../requests/update-round.ts'
+import { INTERPOSED, PREPARING, type UpdateRound } from '../requests/update-round.ts'
 
 /**
  * All replicas are asked at once, so a hedge can only repeat requests, and waits at least this long. An update at a weak level looks
@@ -34,7 +34,7 @@ export class PrepareOperation extends Get {
   override receive(position: number, answer: OperationAnswer, turn: Turn): void {
     if (answer.kind === 'update-declined') {
       turn.declined(answer)
-      return this.fail(PREEMPTED, turn)
+      return this.fail(INTERPOSED, turn)
     }
     if (answer.kind !== 'update-promised') return super.receive(position, answer, turn)
     const { id, round, digest, record } = answer

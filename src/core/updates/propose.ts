@@ -10,7 +10,7 @@ import { Operation, type OperationAnswer } from '../requests/operation.ts'
 import { NOBODY, Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Acceptance } from './acceptance.ts'
-import { PREEMPTED } from '../requests/update-round.ts'
+import { INTERPOSED } from '../requests/update-round.ts'
 
 export interface ProposePlan extends Pick<PutPlan, 'keyspace' | 'key' | 'list' | 'write' | 'times'> {
   /** False if the promises of the round no longer count, or if it has no proposal. */
@@ -45,7 +45,7 @@ export class ProposeOperation extends Operation {
   }
 
   override begin(turn: Turn): void {
-    if (!this.#plan.mayPropose) return this.fail(PREEMPTED, turn)
+    if (!this.#plan.mayPropose) return this.fail(INTERPOSED, turn)
     if (!this.couldBegin(turn.view)) return this.unavailable(turn)
     this.#send(this.#acceptance.first(turn.view), turn)
   }
@@ -60,7 +60,7 @@ export class ProposeOperation extends Operation {
     } else if (answer.kind === 'update-declined') {
       turn.declined(answer)
       acceptance.rejected(position, { takesCommit: true })
-      if (!acceptance.round.mayBeAccepted) return this.fail(PREEMPTED, turn)
+      if (!acceptance.round.mayBeAccepted) return this.fail(INTERPOSED, turn)
       if (!acceptance.round.isChosen) this.failed |= bit
       this.#declined |= bit
     } else return
@@ -88,7 +88,7 @@ export class ProposeOperation extends Operation {
 
   override hedge(turn: Turn): void {
     const { round, accepted } = this.#acceptance
-    if (!round.isChosen && this.#declined !== 0) return this.fail(PREEMPTED, turn)
+    if (!round.isChosen && this.#declined !== 0) return this.fail(INTERPOSED, turn)
     const done = round.isChosen ? this.answered : accepted
     this.#send(turn.view.usable & ~done & ~turn.underWay, turn)
   }
@@ -99,7 +99,7 @@ export class ProposeOperation extends Operation {
     this.#send(acceptance.next(usable), turn)
     if (acceptance.isDone) return this.#succeed(turn)
     const mayBeChosen = acceptance.round.isChosen || this.quorum.met(acceptance.accepted | (usable & ~this.failed))
-    if (!mayBeChosen) this.fail(PREEMPTED, turn)
+    if (!mayBeChosen) this.fail(INTERPOSED, turn)
   }
 
   #send(positions: PositionSet, turn: Turn): void {
@@ -138,7 +138,7 @@ export class ProposeOperation extends Operation {
     turn.end(new StoredWrite(proposal.record.context, resultOf(proposal), { write, receipt }))
   }
 
-  protected override get counted(): number {
+  protected override get counted(): PositionSet {
     return this.#acceptance.round.isChosen ? this.answered : this.#acceptance.accepted
   }
 

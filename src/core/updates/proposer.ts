@@ -21,7 +21,7 @@ import type { Keyspace } from '../requests/keyspace.ts'
 import type { Operation } from '../requests/operation.ts'
 import { ageMsMaxOf } from '../tombstones/message-age.ts'
 import { Acceptance, proposalOf } from './acceptance.ts'
-import { type Proposing, Bid, PREEMPTED, UpdateRound } from '../requests/update-round.ts'
+import { type Proposing, Bid, INTERPOSED, UpdateRound } from '../requests/update-round.ts'
 import { finishingOf, type PreparedRead } from './agreement.ts'
 import type { UpdateBallots } from '../model/paxos/update-ballots.ts'
 import { PrepareOperation } from './prepare.ts'
@@ -132,7 +132,7 @@ export class UpdateProposer {
   /** Several replicas can report a proposal at once. A round that is preempted keeps its ticket, so one of theirs gets through. */
   #finish(call: GetCall, bid: Bid, now: Now, step: Step): void {
     this.#repair(this.prepare(call, bid, now), now, step, (found, later, itsStep) => {
-      const isPreempted = found instanceof QuorateError && found.code === PREEMPTED.code
+      const isPreempted = found instanceof QuorateError && found.code === INTERPOSED.code
       if (isPreempted && bid.rounds <= REPAIR_LOSSES_MAX) return this.#finish(call, bid, later, itsStep)
       const finishing = found instanceof Error ? undefined : finishingOf(found as PreparedRead)
       const mayPropose = finishing?.round.layoutNumber === this.#host.membership.layout.number

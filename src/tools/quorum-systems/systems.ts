@@ -12,7 +12,7 @@ import {
   name,
   or,
   threshold,
-  totalOf,
+  totalWeightOf,
   weighted as weightedOf,
   type Expression,
   type Part,
@@ -66,7 +66,7 @@ export function weighted(votes: Readonly<Record<string, number>>, needed: VotesN
   const parts = Object.entries(votes).map(([node, weight]): Part => ({ expression: name(node), weight }))
   checkWeights(parts)
   const { read, write } = needed
-  if (read === undefined && write === undefined) return both(weightedOf(majorityOf(totalOf(parts)), parts))
+  if (read === undefined && write === undefined) return both(weightedOf(majorityOf(totalWeightOf(parts)), parts))
   const reads = read === undefined ? undefined : weightedOf(read, parts)
   const writes = write === undefined ? undefined : weightedOf(write, parts)
   return fromSides({ reads, writes })

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { openAlone } from '../../../src/api/discovery/alone.ts'
 import { SlotFolder } from '../../../src/api/discovery/slot-file.ts'
-import { claimed } from '../../../src/core/fleet/folder-state.ts'
+import { claimedSlot } from '../../../src/core/fleet/folder-state.ts'
 import { connect, openNode, type FleetOptions, type Node } from '../../../src/index.ts'
 import { runVirtual, type VirtualWorld } from '../../../src/tools/virtual/world.ts'
 
@@ -237,7 +237,7 @@ test("the folder of a process that ended while it joined under the founder's id:
   runVirtual({ seed: 1 }, async (world) => {
     const fleet = new Fleet(world)
     const dataDir = fleet.dataOf(0)
-    const slot = claimed({ id: 'a', processName: 'a', bootstrapNumber: 7, size: 1, peers: {}, chosenIn: 12 })
+    const slot = claimedSlot({ id: 'a', processName: 'a', bootstrapNumber: 7, size: 1, peers: {}, chosenIn: 12 })
     await fleet.machine.run(() => new SlotFolder({ dataDir, cluster: 'quorate' }).write(slot))
     await expect(fleet.machine.run(() => openAlone({ dataDir }))).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
   }))

@@ -114,14 +114,17 @@ function checkHead(file: SourceFile, report: Report): void {
   if (!/^(?:#!.*\n)?\/\*\*/.test(file.text)) report(1, 'opens without a head comment')
 }
 
-/** A type that a file of the core exports has a name that no other type of the core has. */
+const DECLARATION = /^(?:(?:export )?(?:abstract )?(?:class|interface|type)|export (?:function\*?|const)) (\w+)/gm
+
+/** No other type of the core has the name of an exported one, and no two exported functions or constants share a name. */
 function namesakesIn(files: readonly SourceFile[]): Finding[] {
   const declared = files
     .filter((file) => file.path.startsWith('core/'))
     .flatMap((file) => {
       const code = codeOf(file.text)
-      return [...code.matchAll(/^(export )?(?:abstract )?(?:class|interface|type) (\w+)/gm)].map((match) => {
-        return { path: file.path, line: lineAt(code, match.index), name: match[2], isExported: match[1] !== undefined }
+      return [...code.matchAll(DECLARATION)].map((match) => {
+        const isExported = match[0].startsWith('export')
+        return { path: file.path, line: lineAt(code, match.index), name: match[1], isExported }
       })
     })
   const owners = new Map(declared.filter(({ isExported }) => isExported).map((type) => [type.name, type.path]))
@@ -130,7 +133,7 @@ function namesakesIn(files: readonly SourceFile[]): Finding[] {
     .map((type) => ({
       path: type.path,
       line: type.line,
-      problem: `${type.name} is a type of ${owners.get(type.name)}`,
+      problem: `${type.name} is exported by ${owners.get(type.name)}`,
     }))
 }
 

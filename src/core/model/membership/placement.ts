@@ -19,7 +19,14 @@ import {
   type KeyspaceDefinition,
 } from '../options/keyspace-definition.ts'
 import { BothQuorums, PartQuorum } from '../quorum/both-quorums.ts'
-import { CountQuorum, firstPositions, majorityOf, POSITIONS_MAX, type ListQuorum } from '../quorum/quorum.ts'
+import {
+  CountQuorum,
+  firstPositions,
+  majorityOf,
+  POSITIONS_MAX,
+  type ListQuorum,
+  type PositionSet,
+} from '../quorum/quorum.ts'
 import { rolesInUse, type ClusterLayout, type Member, type Roles } from './layout.ts'
 import type { Membership } from './membership.ts'
 import { withZonesOf } from './zones.ts'
@@ -46,7 +53,7 @@ export interface PreferenceList {
    * The positions of members that have begun their last sync (`Member.sync`). The fleet can replace them without a debt,
    * whatever they store afterwards.
    */
-  readonly synced?: number
+  readonly synced?: PositionSet
 }
 
 /** The sync of a member that hands its keys over never ends, so its loss is recorded like any other. */
@@ -82,7 +89,7 @@ export function isSameList(one: PreferenceList, other: PreferenceList): boolean 
 }
 
 /** A set of member indexes as a set of positions in a list. */
-export function positionsOf({ replicas }: Pick<PreferenceList, 'replicas'>, members: MemberSet): number {
+export function positionsOf({ replicas }: Pick<PreferenceList, 'replicas'>, members: MemberSet): PositionSet {
   let positions = 0
   for (let i = 0; i < replicas.length; i++) if (isIn(members, replicas[i] as number)) positions |= 1 << i
   return positions

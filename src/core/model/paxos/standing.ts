@@ -25,7 +25,7 @@ export function restoreChangeOf(saved: RegisterState, { isUnrelated = false }: K
   return { kind: 'restore', value, revision, expires, ...(isUnrelated && { writtenAt: forgottenAt }) }
 }
 
-export function standingOf(
+export function registerStandingOf(
   { held, saved }: Readonly<Record<'held' | 'saved', RegisterState>>,
   kinship: Kinship,
   wallMs: number,

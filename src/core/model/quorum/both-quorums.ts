@@ -1,10 +1,10 @@
 /** Two quorums at once. */
-import type { ListQuorum } from './quorum.ts'
+import type { ListQuorum, PositionSet } from './quorum.ts'
 
 /** Met by sets that contain a quorum of each kind. */
 export class BothQuorums implements ListQuorum {
   readonly required: number
-  readonly members: number
+  readonly members: PositionSet
   readonly text: string
   readonly #one: ListQuorum
   readonly #other: ListQuorum
@@ -17,11 +17,11 @@ export class BothQuorums implements ListQuorum {
     this.text = `${one.text}, and ${other.text}`
   }
 
-  met(replicas: number): boolean {
+  met(replicas: PositionSet): boolean {
     return this.#one.met(replicas) && this.#other.met(replicas)
   }
 
-  spare(replicas: number): number {
+  spare(replicas: PositionSet): number {
     return Math.min(this.#one.spare(replicas), this.#other.spare(replicas))
   }
 }
@@ -29,7 +29,7 @@ export class BothQuorums implements ListQuorum {
 /** A quorum of a shorter list, over the positions that its replicas have in a longer one. */
 export class PartQuorum implements ListQuorum {
   readonly required: number
-  readonly members: number
+  readonly members: PositionSet
   readonly text: string
   readonly #quorum: ListQuorum
   readonly #positions: readonly number[]
@@ -42,15 +42,15 @@ export class PartQuorum implements ListQuorum {
     this.text = quorum.text
   }
 
-  met(replicas: number): boolean {
+  met(replicas: PositionSet): boolean {
     return this.#quorum.met(this.#inPart(replicas))
   }
 
-  spare(replicas: number): number {
+  spare(replicas: PositionSet): number {
     return this.#quorum.spare(this.#inPart(replicas))
   }
 
-  #inPart(replicas: number): number {
+  #inPart(replicas: PositionSet): PositionSet {
     return this.#positions.reduce((all, to, from) => (replicas & (1 << to) ? all | (1 << from) : all), 0)
   }
 }

@@ -7,7 +7,7 @@
 import { invalid } from '../../base/errors.ts'
 import { dual, namesOf, type Expression } from './expression.ts'
 import { fewest } from './fewest.ts'
-import { maskNode, metBy, sizeOf, type MaskNode } from './mask-node.ts'
+import { maskNode, metBy, thresholdsIn, type MaskNode } from './mask-node.ts'
 import { printExpression } from './print-expression.ts'
 import { CountQuorum, firstPositions, type ListQuorum, type PositionSet } from './quorum.ts'
 
@@ -33,7 +33,7 @@ export function compile(expression: Expression, { names, text }: CompileOptions)
     all: firstPositions(names.length),
     text: text ?? printExpression(expression),
   }
-  return sizeOf(node) > WALKED_MAX && names.length <= CACHED_POSITIONS_MAX
+  return thresholdsIn(node) > WALKED_MAX && names.length <= CACHED_POSITIONS_MAX
     ? new CachedQuorum(parts)
     : new WalkedQuorum(parts)
 }
@@ -75,7 +75,7 @@ class WalkedQuorum implements ListQuorum {
     return this.#node.members
   }
 
-  met(replicas: number): boolean {
+  met(replicas: PositionSet): boolean {
     return metBy(this.#node, replicas)
   }
 
@@ -83,7 +83,7 @@ class WalkedQuorum implements ListQuorum {
    * The quorum is lost if the missing replicas form a quorum of the dual. Those that never answered are missing
    * already.
    */
-  spare(replicas: number): number {
+  spare(replicas: PositionSet): number {
     const free = this.#all & ~replicas
     return fewest(this.#opposite, { free, usable: this.#all & replicas }) - 1
   }

@@ -7,7 +7,7 @@
  */
 import { append } from '../../base/append.ts'
 import { QuorateError } from '../../base/errors.ts'
-import { metBy, shrunk, sizeOf, type MaskNode } from './mask-node.ts'
+import { metBy, shrunk, thresholdsIn, type MaskNode } from './mask-node.ts'
 
 export interface Masks {
   readonly read: number
@@ -70,7 +70,7 @@ class Search {
     this.#read = read
     this.#write = write
     this.#classes = classesOf({ read, write })
-    this.#workOfStep = 2 * (sizeOf(read) + sizeOf(write))
+    this.#workOfStep = 2 * (thresholdsIn(read) + thresholdsIn(write))
   }
 
   run(): Masks | undefined {

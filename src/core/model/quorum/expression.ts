@@ -51,7 +51,7 @@ export function threshold(required: number, parts: readonly Expression[]): Thres
 export function weighted(required: number, parts: readonly Part[]): Threshold {
   if (parts.length === 0) throw invalid('the set of nodes is empty: name at least one node')
   checkWeights(parts)
-  const total = totalOf(parts)
+  const total = totalWeightOf(parts)
   if (!Number.isInteger(required) || required < 1 || required > total) {
     throw invalid(`${shown(required)} of ${total} is not possible: use a whole number from 1 to ${total}`)
   }
@@ -75,7 +75,7 @@ export function or(parts: readonly Expression[]): Threshold {
 }
 
 /** The sum of the weights. */
-export function totalOf(parts: readonly Part[]): number {
+export function totalWeightOf(parts: readonly Part[]): number {
   let total = 0
   for (const { weight } of parts) total += weight
   return total
@@ -90,7 +90,7 @@ export function dual(expression: Expression): Expression {
   const { required, parts } = expression
   return {
     kind: 'threshold',
-    required: totalOf(parts) - required + 1,
+    required: totalWeightOf(parts) - required + 1,
     parts: parts.map((part) => ({ expression: dual(part.expression), weight: part.weight })),
   }
 }
@@ -114,7 +114,7 @@ export function among(expression: Expression, has: (name: string) => boolean): E
     const left = among(part, has)
     return left === undefined ? [] : [{ expression: left, weight }]
   })
-  return totalOf(parts) < expression.required ? undefined : { ...expression, parts }
+  return totalWeightOf(parts) < expression.required ? undefined : { ...expression, parts }
 }
 
 /** The distinct names, sorted. */
@@ -133,7 +133,7 @@ function eachName(expression: Expression, visit: (name: string) => void): void {
 /** `and` if every part is needed, `or` if any part is enough, else `undefined`. For a normalised threshold. */
 export function connectiveOf({ required, parts }: Threshold): 'and' | 'or' | undefined {
   const lightest = Math.min(...parts.map(({ weight }) => weight))
-  if (totalOf(parts) - lightest < required) return 'and'
+  if (totalWeightOf(parts) - lightest < required) return 'and'
   return lightest >= required ? 'or' : undefined
 }
 

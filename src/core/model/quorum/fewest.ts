@@ -7,12 +7,12 @@
  * their combinations are searched, within a limit.
  */
 import { metBy, shrunk, type MaskNode } from './mask-node.ts'
-import { count } from './quorum.ts'
+import { count, type PositionSet } from './quorum.ts'
 
 /** Positions that are present already and cost nothing, and positions that can be added at a cost of one each. */
 export interface Stock {
-  readonly free: number
-  readonly usable: number
+  readonly free: PositionSet
+  readonly usable: PositionSet
 }
 
 /**

@@ -11,7 +11,7 @@ import { QuorateError } from '../../base/errors.ts'
 import type { Expression } from './expression.ts'
 import { dual } from './expression.ts'
 import { searchDisjoint } from './disjoint-search.ts'
-import { maskNode, metBy, positionsOf, shrunk, type MaskNode, type MaskPart } from './mask-node.ts'
+import { maskNode, metBy, assignPositions, shrunk, type MaskNode, type MaskPart } from './mask-node.ts'
 import { count } from './quorum.ts'
 
 /** A read and a write quorum without a common node. Both are minimal and sorted. */
@@ -30,7 +30,7 @@ export interface Sides {
  * structure nor a limited search decides.
  */
 export function findDisjoint({ reads, writes }: Sides): Disjoint | undefined {
-  const positions = positionsOf([reads, writes])
+  const positions = assignPositions([reads, writes])
   const read = maskNode(reads, positions)
   const write = maskNode(writes, positions)
   if (new Proof().meet(read, write)) return undefined

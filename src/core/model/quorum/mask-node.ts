@@ -9,7 +9,7 @@ export interface MaskNode {
   readonly id: number
   readonly required: number
   /** All positions under it. */
-  readonly members: number
+  readonly members: PositionSet
   /** The positions that are direct parts with one vote. */
   readonly ones: number
   /** All parts, including those in `ones`; empty for a name. */
@@ -29,7 +29,7 @@ export interface MaskPart {
 export type Positions = ReadonlyMap<string, number>
 
 /** Assigns a position to each name. Throws `QUORATE_INVALID_OPTION` if there are more than a mask can hold. */
-export function positionsOf(expressions: readonly Expression[]): Positions {
+export function assignPositions(expressions: readonly Expression[]): Positions {
   const names = [...new Set(expressions.flatMap((expression) => namesOf(expression)))].toSorted()
   if (names.length > POSITIONS_MAX) {
     throw invalid(`a quorum system has at most ${POSITIONS_MAX} nodes, not ${names.length}`)
@@ -90,6 +90,6 @@ export function shrunk(node: MaskNode, set: PositionSet): number {
 }
 
 /** The number of thresholds to evaluate for one set. */
-export function sizeOf(node: MaskNode): number {
-  return node.rest.reduce((sum, part) => sum + sizeOf(part.node), 1)
+export function thresholdsIn(node: MaskNode): number {
+  return node.rest.reduce((sum, part) => sum + thresholdsIn(part.node), 1)
 }

@@ -7,7 +7,17 @@
  */
 import { invalid, QuorateError } from '../../base/errors.ts'
 import { shown } from '../../base/shape.ts'
-import { and, name, normalised, or, totalOf, weighted, WEIGHT_MAX, type Expression, type Part } from './expression.ts'
+import {
+  and,
+  name,
+  normalised,
+  or,
+  totalWeightOf,
+  weighted,
+  WEIGHT_MAX,
+  type Expression,
+  type Part,
+} from './expression.ts'
 import { majorityOf, POSITIONS_MAX } from './quorum.ts'
 
 export interface ParseOptions {
@@ -183,9 +193,9 @@ class Parser {
     this.#next++
     const start = this.#peek()
     const parts = this.#list()
-    if (this.#isPartial && totalOf(parts) < (wholeNumber(quantity.text) ?? 1)) return name(NOBODY)
+    if (this.#isPartial && totalWeightOf(parts) < (wholeNumber(quantity.text) ?? 1)) return name(NOBODY)
     if (parts.length === 0) throw this.#error(start, 'the list is empty: name at least one node')
-    return weighted(this.#required(quantity, totalOf(parts)), parts)
+    return weighted(this.#required(quantity, totalWeightOf(parts)), parts)
   }
 
   #required(quantity: Token, total: number): number {

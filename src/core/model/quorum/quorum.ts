@@ -33,7 +33,7 @@ export interface ListQuorum extends Quorum {
    * The number of these replicas, whichever they are, that can be lost while the rest still form a quorum; -1 if they
    * form none. A lower bound for expressions that are too hard to compute.
    */
-  spare(replicas: number): number
+  spare(replicas: PositionSet): number
 }
 
 /** The number of set bits. */
@@ -69,7 +69,7 @@ export class CountQuorum implements ListQuorum {
     return count(replicas & this.members) >= this.required
   }
 
-  spare(replicas: number): number {
+  spare(replicas: PositionSet): number {
     return Math.max(-1, count(replicas & this.members) - this.required)
   }
 }

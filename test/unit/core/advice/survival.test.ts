@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import {
   isAsSturdy,
-  keyspacesOf,
+  keyspaceByZone,
   survivalLost,
   survivalOf,
   type Survival,
@@ -15,7 +15,7 @@ function survival(zones: string, options: object): Survival {
   const membership = membershipOf(zones.split('').map((zone, at) => ({ id: `m${at}`, zone })))
   const host = new HostedCoordinator({ membership, zone: 'x' })
   const { definition } = host.keyspaceOf('carts', { mode: 'ap', n: zones.length, ...options })
-  return survivalOf(keyspacesOf(definition, { membership, isFleet: false }), membership)
+  return survivalOf(keyspaceByZone(definition, { membership, isFleet: false }), membership)
 }
 
 test.for([

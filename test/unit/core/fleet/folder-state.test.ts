@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import {
-  claimed,
+  claimedSlot,
   folderOf,
-  givenUp,
+  givenUpSlot,
   localSlot,
   predatesSlot,
   returned,
@@ -19,8 +19,8 @@ import { initialLayout } from '../../../../src/core/fleet/slot-choice.ts'
 
 const PLACE = { id: 'b', bootstrapNumber: 1, size: 3, processName: 'b', peers: {}, chosenIn: 0 }
 const LOCAL = localSlot(1)
-const ARRIVING = claimed(PLACE)
-const REPLACING = claimed({ ...PLACE, processName: 'x7' })
+const ARRIVING = claimedSlot(PLACE)
+const REPLACING = claimedSlot({ ...PLACE, processName: 'x7' })
 const MEMBER = settled(ARRIVING)
 
 const EXAMPLES: Readonly<Record<FolderState, Folder>> = {
@@ -31,9 +31,9 @@ const EXAMPLES: Readonly<Record<FolderState, Folder>> = {
   member: folderOf(MEMBER),
   resting: folderOf(MEMBER, true),
   emptied: folderOf(withoutData(MEMBER)),
-  out: folderOf(givenUp(MEMBER)),
+  out: folderOf(givenUpSlot(MEMBER)),
   'handed-over': folderOf(vacated(MEMBER, { isHandedOver: true })),
-  disowned: folderOf(givenUp(LOCAL)),
+  disowned: folderOf(givenUpSlot(LOCAL)),
 }
 
 test('the README: draws every state, and its table says what a process does with each', () => {
@@ -50,7 +50,7 @@ test.for<[string, Slot, FolderState]>([
   ['a successor reaches a majority', settled(REPLACING), 'member'],
   ['a local folder loses its data', withoutData(LOCAL), 'local'],
   ['a founder has no data yet', withoutData(ARRIVING), 'arriving'],
-  ['a folder that is out has no data', withoutData(givenUp(MEMBER)), 'out'],
+  ['a folder that is out has no data', withoutData(givenUpSlot(MEMBER)), 'out'],
   ['an emptied member restarts', returned(withoutData(MEMBER), {}), 'emptied'],
   ['a member leaves without all receipts', vacated(MEMBER, { isHandedOver: false }), 'out'],
   ['a successor leaves before it has reached a majority', vacated(REPLACING, { isHandedOver: false }), 'out'],
@@ -60,7 +60,7 @@ test.for<[string, Slot, FolderState]>([
 })
 
 test('a member that was replaced while it rested: has handed over', () => {
-  expect(folderOf(givenUp(MEMBER), true).state).toBe('handed-over')
+  expect(folderOf(givenUpSlot(MEMBER), true).state).toBe('handed-over')
 })
 
 test("the founders' layout: is assumed only by a founder with its data", () => {

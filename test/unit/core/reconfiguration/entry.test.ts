@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { membershipOf } from '../../../../src/core/model/membership/membership.ts'
 import {
-  firstLayout,
+  anyLayout,
   joining,
   ownCluster,
   type Replies,
@@ -46,7 +46,7 @@ test.each([
 
 test('the first layout: only with a time limit does it wait for closed ports', () => {
   const closed = { ...SILENT, hasFailed: true }
-  expect([firstLayout(), firstLayout(5_000)].map((rule) => rule(closed, 0)?.kind)).toEqual(['none', undefined])
+  expect([anyLayout(), anyLayout(5_000)].map((rule) => rule(closed, 0)?.kind)).toEqual(['none', undefined])
 })
 
 test('its own cluster: a cluster of its peers gets time to add it, and one of strangers none', () => {

@@ -1,6 +1,6 @@
 /** What counts as deleted, and from when on. */
 import { expect, test } from 'vitest'
-import { diesAt, isDead, isGone } from '../../../../../src/core/model/records/tombstone.ts'
+import { checkFreed, diesAt, isDead, isGone, withTombstones } from '../../../../../src/core/model/records/tombstone.ts'
 import type { DottedRecord, LwwRecord, Version } from '../../../../../src/core/model/records/record.ts'
 
 const value = Uint8Array.of(1)
@@ -27,4 +27,13 @@ test('a record is dead when all of its versions are gone', () => {
   expect(diesAt(siblings(version({ expires: 7 }), version()))).toBe(Infinity)
   expect(isDead(siblings(version({ expires: 7 }), version({ value: null })), 7)).toBe(true)
   expect(isDead(siblings(version({ expires: 7 }), version({ value: null })), 6)).toBe(false)
+})
+
+test('freeing: keeps the digest with a tombstone in place of a version, and violates an invariant without one', () => {
+  const before = siblings(version({ expires: 7 }), version({ op: 2 }))
+  const freed = withTombstones(before, ({ expires }) => expires === 7)
+  expect(freed).toEqual(siblings(version({ value: null }), version({ op: 2 })))
+  checkFreed({ before, after: freed })
+  const after = { ...before, siblings: before.siblings.slice(1) }
+  expect(() => checkFreed({ before, after })).toThrow('a freed record keeps its digest')
 })
