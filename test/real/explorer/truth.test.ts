@@ -96,11 +96,23 @@ test(
     await shows('#ap-copies', 'other')
     expect(await window.copies('cp')).toEqual({ a: [], b: [], c: [] })
     expect(await window.page.innerText('#cp-summary')).not.toContain('pear')
+    await shows('#ap-copies', /a\s+–\s+b\s+–\s+c\s+unknown/)
+    await window.page.getByLabel(/killed, its copies are unknown/).waitFor()
     await each('kill', 'ab')
     await shows('#ap-summary', 'unavailable')
     await shows('#cp-summary', 'unavailable')
   },
 )
+
+test('Enter in the field of the key: reads that key, and writes nothing', needs('Chromium'), async () => {
+  const { window, shows, pull } = await explored()
+  await pull('story', { step: 1 })
+  await window.more()
+  const asked = window.page.waitForRequest('**/admin/call')
+  await window.page.press('#key', 'Enter')
+  expect((await asked).postDataJSON()).toMatchObject({ kind: 'read', key: 'fruit' })
+  await shows('#ap-summary', 'Every replica holds “pear”')
+})
 
 test('a machine is replaced: a write is lost exactly if no other replica has it', needs('Chromium'), async () => {
   const { window, shows, pull, each } = await explored()

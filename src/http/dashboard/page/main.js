@@ -222,8 +222,11 @@ function theme() {
 
 byId('call').addEventListener('submit', (event) => {
   event.preventDefault()
-  const { submitter } = event
-  void call(submitter instanceof HTMLButtonElement && submitter.value === 'read' ? 'read' : 'replace')
+  void call('replace')
+})
+byId('look').addEventListener('submit', (event) => {
+  event.preventDefault()
+  void call('read')
 })
 key.addEventListener('change', () => key.value !== '' && act('key', { key: key.value }))
 steady.addEventListener('change', () => {

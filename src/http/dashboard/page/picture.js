@@ -281,7 +281,7 @@ export class Picture {
     const side = play?.sides.find((each) => each.includes(id)) ?? []
     const isPoor = isRunning(replica) && !isEnough && 2 * side.length > replicas.length
     const note = standing || (isPoor ? `reaches ${reached} of ${replicas.length}` : '')
-    const held = play === undefined ? '' : `, ${valuesText(copies)}`
+    const held = play === undefined ? '' : `, ${valuesText(replica)}`
     set(node, {
       class: `node ${state}${leads ? ' leads' : ''}${via === id && play !== undefined ? ' via' : ''}`,
       'aria-label': `Replica ${id}: ${note || 'running'}${held}${leads ? `, leader of generation ${leader.generation}` : ''}`,

@@ -1,5 +1,6 @@
 /** The copies of the key on each replica, and the result of the last call with its receipt. */
 import { byId, chip, el, msText, show } from './dom.js'
+import { isUnknown } from './values.js'
 
 /**
  * @import { ClusterState } from '../cluster-view.ts'
@@ -7,7 +8,7 @@ import { byId, chip, el, msText, show } from './dom.js'
  * @typedef {{ kind: string, via: string, key: string, value?: string | undefined }} Asked
  */
 
-/** @typedef {{ id: string, isHere: boolean, values: readonly unknown[], vectors: readonly (string | undefined)[], revision: number | undefined }} CopyRow */
+/** @typedef {{ id: string, isHere: boolean, hasNotAnswered: boolean, values: readonly unknown[], vectors: readonly (string | undefined)[], revision: number | undefined }} CopyRow */
 
 /** @param {ClusterState} state */
 export function showCopies({ replicas, play }) {
@@ -18,6 +19,7 @@ export function showCopies({ replicas, play }) {
       return {
         id,
         isHere: state === 'running',
+        hasNotAnswered: isUnknown({ state, copies }),
         values: copy?.values ?? [],
         vectors: side === 'ap' ? vectors : [],
         revision: copy?.revision,
@@ -39,7 +41,7 @@ function copiesTable(key, rows) {
     el(
       'tbody',
       {},
-      ...rows.map(({ id, isHere, values, vectors, revision }) =>
+      ...rows.map(({ id, isHere, hasNotAnswered, values, vectors, revision }) =>
         el(
           'tr',
           { class: isHere ? '' : 'away' },
@@ -48,7 +50,7 @@ function copiesTable(key, rows) {
             'td',
             {},
             ...(values.length === 0
-              ? [el('span', { class: 'none' }, '–')]
+              ? [el('span', { class: 'none' }, hasNotAnswered ? 'unknown' : '–')]
               : values.flatMap((value, at) => [chip(value), vectorOf(vectors[at])])),
           ),
           el('td', { class: 'revision' }, revision === undefined || revision === 0 ? '' : `rev ${revision}`),

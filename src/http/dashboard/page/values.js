@@ -30,9 +30,18 @@ export function drawValues(group, copies, radius) {
 }
 
 /**
- * @param {ReplicaView['copies']} copies
+ * A replica that has stopped before it was asked for this key may have a copy or not.
+ *
+ * @param {{ state: string, copies?: ReplicaView['copies'] }} replica
  */
-export function valuesText(copies) {
+export function isUnknown({ state, copies }) {
+  return copies === undefined && state !== 'running'
+}
+
+/** @param {Parameters<typeof isUnknown>[0]} replica */
+export function valuesText(replica) {
+  if (isUnknown(replica)) return 'its copies are unknown'
+  const { copies } = replica
   const of = (/** @type {string[]} */ texts) => texts.join(' and ') || 'nothing'
   return `AP holds ${of(textsOf(copies?.ap))}, CP holds ${of(textsOf(copies?.cp))}`
 }
