@@ -34,7 +34,7 @@ export function conclusionOf(results: readonly CellResult[]): string[] {
   ]
   if (stalest === undefined) return sentences
   const seen =
-    stalest.staleFollowUps === 0 ? '' : `, as ${shareText(staleAfterWriteOf(stalest))} of those after a write were`
+    stalest.staleFollowUps === 0 ? '' : `, as ${shareText(staleAfterWriteOf(stalest))} of those after a set were`
   return [
     ...sentences,
     `With ${stalest.setting}, the mean call takes ${shortSpan(stalest.meanUs)}, and reads can be stale${seen}.`,
@@ -126,7 +126,7 @@ export function pricesOf(result: CellResult): string {
   const { options, alwaysFresh, survives, staleReads, readsChecked, behindMaxMs, failedCalls } = result
   const lost = lostOf(result)
   const age = staleReads > 0 ? `, by up to ${span(1000 * behindMaxMs)}` : ''
-  const afterWrite = result.followUps > 0 ? `, and ${result.staleFollowUps} of ${result.followUps} after a write` : ''
+  const afterWrite = result.followUps > 0 ? `, and ${result.staleFollowUps} of ${result.followUps} after a set` : ''
   const prices = [
     !alwaysFresh &&
       `reads can be stale${readsChecked > 0 ? ` (${staleReads} of ${readsChecked} were in the load${age}${afterWrite})` : ''}`,

@@ -172,7 +172,7 @@ function gridsOf({ title: group, results }: Comparison, about: string): Grid[] {
       about,
       legend,
       n: result.n,
-      panels: ['read, p50', 'write, p50', 'stale in the load', 'stale after a write'].slice(0, figures.length),
+      panels: ['read, p50', 'write, p50', 'stale in the load', 'stale after a set'].slice(0, figures.length),
       cells,
     })
   }
