@@ -195,7 +195,19 @@ export class DotRequest {
     if (position === this.#position) this.#write.fail(STOPPED, turn)
   }
 
-  /** Whether a refusal means that there is no dot depends on its code, and on the state. */
+  /**
+   * The first row that fits applies.
+   *
+   * | the refusal | can a dot exist? | the write |
+   * | --- | --- | --- |
+   * | comes in a search | yes | asks the next replica |
+   * | comes from a later run of the replica | yes, from the earlier run | waits, and is sent to the new run |
+   * | leaves an update to a stand-in | no | asks the stand-in |
+   * | says that an update's condition has failed | no, unless another call has made an attempt | fails |
+   * | follows an earlier request, or says that the replica has forgotten | yes | fails in doubt |
+   * | would come from every replica | no | fails |
+   * | is any other | no | asks another replica |
+   */
   onRefused(position: number, code: RefusalCode, turn: Turn): void {
     if (position !== this.#position) return
     this.#write.failed |= 1 << position

@@ -57,7 +57,7 @@ export class Restore extends Get {
   }
 }
 
-/** Whether a read quorum has neither a saved version nor a write that replaced it. */
+/** Whether a read quorum lacks some saved version, and has no write that replaced it. */
 export function isAbsent(records: {
   readonly saved: DottedRecord | LwwRecord
   readonly held: StoredRecord | undefined

@@ -1,6 +1,7 @@
 /**
  * Remembers when keys last had a *late* change, which is one that arrived long after the times in its record. It goes by a hash of
- * the key, so its memory is fixed. A collision makes another key wait, and never hastens one.
+ * the key, so its memory is fixed. The time for which a record counts as held begins anew with such a change, so a collision makes
+ * another key wait, and never hastens one. steady-clock.ts defines the steady time.
  */
 import { hashString } from '../base/hash.ts'
 
