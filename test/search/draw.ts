@@ -77,14 +77,14 @@ function ofCollection(dice: Dice): Omit<Overlapping, 'seed'> {
   }
   const maps = mapsOfScenes(dice, setting)
   const { steps, forMs } = scenesOf(dice, { pods: setting.pods, maps })
-  const stories = (['cache', 'fences', 'drops', 'siblings', 'leases', 'journal', 'restore'] as const).map(
-    (kind): Step => ({
-      kind,
-      first: dice.below(9),
-      forMs,
-      atMs: 0,
-    }),
-  )
+  const stories = (
+    ['cache', 'fences', 'drops', 'siblings', 'leases', 'journal', 'late retries', 'restore'] as const
+  ).map((kind): Step => ({
+    kind,
+    first: dice.below(9),
+    forMs,
+    atMs: 0,
+  }))
   const crashes = times(4, (): Step => {
     return { kind: 'crash', cue: dice.one('drop', 'drop', 'erasure'), at: 0, forMs: 300, atMs: dice.below(forMs) }
   })

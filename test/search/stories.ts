@@ -13,7 +13,7 @@ import { tellSession } from './sessions.ts'
 import type { Caller } from './site.ts'
 import { Teller, type Stage, type Told } from './teller.ts'
 import { tellInbox, tellLogout, tellTags } from './everyday.ts'
-import { tellDrops, tellLeases, tellSiblings } from './turnover.ts'
+import { tellDrops, tellJournal, tellLateRetries, tellLeases, tellSiblings } from './turnover.ts'
 import { tellCache, tellFences, tellTallies, tellTwins } from './years.ts'
 
 export function tell(story: Story, stage: Stage): Promise<unknown> {
@@ -53,7 +53,13 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
     case 'drops':
       return Promise.all([tellDrops(teller, 'dropped', {}), tellDrops(teller, 'cp-dropped', { mode: 'cp' })])
     case 'journal':
-      return tellTransfers(teller, 0)
+      return tellJournal(teller)
+    case 'late retries':
+      return Promise.all([
+        tellLateRetries(teller, 'retried', { mode: 'ap' }),
+        tellLateRetries(teller, 'lww-retried', { mode: 'ap', conflicts: 'lww' }),
+        tellLateRetries(teller, 'cp-retried', { mode: 'cp' }),
+      ])
     case 'siblings':
       return tellSiblings(teller)
     case 'leases':

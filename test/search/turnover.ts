@@ -1,4 +1,4 @@
-/** Stories whose data is removed again and again: maps that are dropped, siblings that are replaced by context, and leases that end. */
+/** Stories whose data is removed again and again: dropped maps, journaled keys, siblings that a context replaces, and leases. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ApKeyspace, MapOptions, ReplicatedMap, Store } from '../../src/index.ts'
 import type { Teller } from './teller.ts'
@@ -36,8 +36,50 @@ export function tellDrops(teller: Teller, name: string, options: MapOptions<numb
   })
 }
 
-const SIBLING_KEYS = 4
-const SIBLINGS_MAX = 4
+/** A key that a transaction has written is deleted. Each new leader replays that transaction, and does not bring the key back. */
+export async function tellJournal(teller: Teller): Promise<void> {
+  const orders = (store: Store): ReplicatedMap<number> => store.map('orders', { mode: 'cp', leader: true })
+  const filled = await teller.call('orders: fill', async (store) => {
+    await orders(store).transact(['kept', 'cancelled'], () => [1, 1])
+    await orders(store).delete('cancelled')
+  })
+  if (!filled.isOk) return
+  await teller.inRounds(async () => {
+    const told = await teller.call('orders.keys', async (store) => (await Array.fromAsync(orders(store).keys())).join())
+    if (told.isOk && told.value !== 'kept')
+      teller.report('one/transaction', `orders has [${told.value}], and not [kept]`)
+  })
+}
+
+/** A write is repeated with its operation long after its key was deleted. The key stays deleted. */
+export function tellLateRetries(
+  teller: Teller,
+  name: string,
+  options: { readonly mode: 'ap' | 'cp'; readonly conflicts?: 'lww' },
+): Promise<void> {
+  const mails = (store: Store): ApKeyspace<number> => store.keyspace<number>(name, options as { mode: 'ap' })
+  let last: { readonly key: string; readonly operation: string } | undefined
+  return teller.inRounds(async (round) => {
+    if (last !== undefined) {
+      const { key, operation } = last
+      await teller.call(`${name}.put(${key}), again`, (store) => mails(store).put(key, 1, { operation }))
+      const told = await teller.call(`${name}.get(${key})`, async (store) => (await mails(store).get(key)).found)
+      const excuse = options.conflicts === 'lww' && teller.stage.site.hasWrongClocks && 'lww'
+      if (told.isOk && told.value) teller.report('seen/revived', `a retry brings ${key} of ${name} back`, excuse)
+    }
+    const key = `mail-${round}`
+    const sent = await teller.call(`${name}: put and delete ${key}`, async (store) => {
+      const operation = await mails(store).operation(key)
+      await mails(store).put(key, 1, { operation })
+      await mails(store).delete(key)
+      return { key, operation }
+    })
+    last = sent.isOk ? sent.value : undefined
+  })
+}
+
+/** By key: the number of siblings at which they are deleted. Where it is high, those of a process outlast it. */
+const SIBLINGS_MAX = [4, 4, 4, 30, 30, 30]
 
 /**
  * Blind writes add siblings, and a delete with a context removes those that it has seen. That context is used again long after its
@@ -45,7 +87,8 @@ const SIBLINGS_MAX = 4
  */
 export async function tellSiblings(teller: Teller): Promise<void> {
   const notes = (store: Store): ApKeyspace<number> => store.keyspace<number>('siblings')
-  const tell = async (key: string): Promise<void> => {
+  const tell = async (most: number, at: number): Promise<void> => {
+    const key = `note-${at}`
     const [there, gone, contexts] = [new Set<number>(), new Set<number>(), [] as string[]]
     for (let value = 0; teller.leftMs > 0; value++) {
       const put = await teller.call(`siblings.put(${key}, ${value})`, (store) => notes(store).put(key, value))
@@ -57,8 +100,8 @@ export async function tellSiblings(teller: Teller): Promise<void> {
       const found = read.isOk ? read.value.siblings : [...there]
       if ([...there].some((one) => !found.includes(one)) || found.some((one) => gone.has(one)))
         teller.report('seen/siblings', `${key} of siblings has [${found.join()}], and not [${[...there].join()}]`)
-      await sleep(Math.random() * 2_000)
-      if (!read.isOk || found.length < SIBLINGS_MAX) continue
+      await sleep(Math.random() * (most > 4 ? 5_000 : 2_000))
+      if (!read.isOk || found.length < most) continue
       const { context } = read.value
       const deleted = await teller.call(`siblings.delete(${key})`, (store) => notes(store).delete(key, { context }))
       for (const one of found) if (there.delete(one) && deleted.isOk) gone.add(one)
@@ -66,7 +109,7 @@ export async function tellSiblings(teller: Teller): Promise<void> {
       await sleep(Math.random() * 16_000)
     }
   }
-  await Promise.all(Array.from({ length: SIBLING_KEYS }, (_, at) => tell(`note-${at}`)))
+  await Promise.all(SIBLINGS_MAX.map(tell))
 }
 
 const LEASE_MS = 3_000
