@@ -222,7 +222,7 @@ function theme() {
 
 byId('call').addEventListener('submit', (event) => {
   event.preventDefault()
-  void call('replace')
+  if (key.reportValidity()) void call('replace')
 })
 byId('look').addEventListener('submit', (event) => {
   event.preventDefault()
