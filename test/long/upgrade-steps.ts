@@ -37,7 +37,7 @@ export const STEPS: Readonly<Record<string, readonly Edit[]>> = {
       "pause()\n    await rack.fleet('abc', { discover: ['a', 'b', 'c'].map(urlOf) })",
     ),
   ],
-  'Remove joinOnly': [
+  'Remove joinOnly, and set QUORATE_MIN_PROCESSES if the service runs only one or two processes': [
     edit('stories/fleet/deploys.test.ts', '{ joinOnly: true }', '{ firstStart: undefined, minProcesses: 1 }'),
     edit('stories/fleet/deploys.test.ts', "'only joins'", "'creates none'"),
   ],
@@ -105,7 +105,9 @@ export const STEPS: Readonly<Record<string, readonly Edit[]>> = {
     edit('stories/fleet/folders.test.ts', '{ claimed }', '{ claimedSlot as claimed }'),
     edit('stories/fleet/finding.test.ts', 'toEqual({ urls, expected', 'toMatchObject({ urls, expected'),
     edit('stories/maps/slow-replica.test.ts', "a counter.* mode: 'cp'/", 'a counter/'),
-    // Earlier updates no longer reserve the dots of their replica, which its first set then waits for.
+  ],
+  'An update takes a round, also at a weak level, and no longer spares the next set its first flush': [
+    edit('stories/maps/slow-replica.test.ts', 'expect(mostRuns).toBeGreaterThan(10)', ''),
     edit(
       'stories/maps/slow-replica.test.ts',
       "rack.machine('a').disk.flushMs = 300\n      const ms = await timeOf(onCarts(rack, 'a', (carts) => carts.set(",
@@ -139,7 +141,6 @@ export const SUPERSEDED: Readonly<Record<string, readonly RegExp[]>> = {
   'An update waits for no silent replica': [
     /that it has accepted: fail in doubt if others have overtaken them/,
     /an update with a short timeout: fails without an effect/,
-    /waits for distant ones: does not spin/,
   ],
   'A map with lww refuses a strict update': [/lww update: says no in doubt/],
   'setIfAbsent and getAndDelete work in a default map': [/an AP map: refuses both, and changes nothing/],
