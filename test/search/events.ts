@@ -217,7 +217,8 @@ export async function play(site: Site, event: Event, pod: Pod): Promise<void> {
     case 'all snapshots':
       return restoreLater(site, targetsOf(site), event)
     case 'wrong clock':
-      site.noteClock(machine, byMs)
+      site.hasWrongClocks = true
+      site.removals.noteClock(machine, { byMs, forMs })
       return during(forMs, (isOn) => machine.clock.setOffset(isOn ? byMs : 0))
     case 'no DNS':
       return during(forMs, (isOn) => (pods.isDnsDown = isOn))

@@ -59,10 +59,22 @@ test.for(
     },
     'collects before the grace period is over': {
       kind: 'kept/early',
-      play: () => run({ hasShortGrace: true }, [call('set', 0), call('delete', 100), call('get', 10_000)]),
+      // A clock that was ahead earlier excuses nothing.
+      play: () =>
+        run({ hasShortGrace: true }, [
+          { kind: 'wrong clock', at: 0, byMs: 30_000, forMs: 500, atMs: 0 },
+          call('set', 40_000),
+          call('delete', 40_100),
+          call('get', 50_000),
+        ]),
       plant() {
         vi.spyOn(GracePeriod.prototype, 'dueAtMs').mockReturnValue(0)
       },
+    },
+    'collects early in the successor of a dropped map': {
+      kind: 'kept/early',
+      play: () => run({ hasShortGrace: true }, [{ kind: 'drops', first: 0, forMs: 60_000, atMs: 0 }]),
+      plant: () => vi.spyOn(GracePeriod.prototype, 'dueAtMs').mockReturnValue(0),
     },
     'collects against the answer of a replica that has missed the delete': {
       kind: 'kept/early',

@@ -27,8 +27,6 @@ interface Circumstances {
   readonly plan: Overlapping
   readonly pods: Pods
   readonly findings: readonly Finding[]
-  readonly aheadMs: number
-  readonly fastClocks: ReadonlySet<Machine>
   readonly harmedDisks: number
   readonly hasRolledBack: boolean
   readonly hasBlindCluster: boolean
@@ -43,6 +41,15 @@ interface Removed {
   readonly key: string
   readonly record: StoredRecord
 }
+
+interface FastClock {
+  readonly machine: Machine
+  readonly aheadMs: number
+  readonly toMs: number
+}
+
+/** What a clock has decided reaches a disk within this time. */
+const ECHO_MS = 6_000
 
 const versionsIn = (record: StoredRecord | undefined): readonly Version[] =>
   record?.kind === 'dotted' ? record.siblings : record?.kind === 'lww' ? [record] : []
@@ -62,17 +69,30 @@ export class RemovalLaw {
   readonly #directories = new Map<Machine, { readonly pod: Pod; readonly directory: VirtualDirectory }>()
   /** By operation: the true time at which an expiring value ends, whichever clock its writer had. */
   readonly #endsAtMs = new Map<number, number>()
-  /** By name: how often a drop of the map has begun. */
-  readonly #drops = new Map<string, number>()
+  /** The names of the maps whose drop is under way or in doubt, and the fingerprints of those that were dropped. */
+  readonly #dropping = new Set<string>()
+  readonly #dropped = new Set<number>()
+  #fastClocks: readonly FastClock[] = []
 
   constructor(site: Circumstances) {
     this.#site = site
     this.#beganAtMs = Date.now() - site.pods.nowMs
   }
 
-  /** A drop of this map begins. */
-  allowDrop(name: string): void {
-    this.#drops.set(name, (this.#drops.get(name) ?? 0) + 1)
+  /** Lets replicas erase the map of this name, but not one that follows a drop which has succeeded. */
+  async dropping<Told extends { readonly isOk: boolean }>(name: string, drop: () => Promise<Told>): Promise<Told> {
+    const isInDoubt = this.#dropping.has(name)
+    this.#dropping.add(name)
+    const told = await drop()
+    for (const [keyspace, definition] of this.#definitions) if (definition.name === name) this.#dropped.add(keyspace)
+    if (told.isOk && !isInDoubt) this.#dropping.delete(name)
+    return told
+  }
+
+  /** The clock of a machine is off from now on. */
+  noteClock(machine: Machine, { byMs, forMs }: Readonly<Record<'byMs' | 'forMs', number>>): void {
+    const toMs = this.#site.pods.nowMs + forMs + ECHO_MS
+    if (byMs > 0) this.#fastClocks = [...this.#recentlyFast, { machine, aheadMs: byMs, toMs }]
   }
 
   /** The disk of this machine is destroyed. */
@@ -87,12 +107,12 @@ export class RemovalLaw {
     const registered = keyspace === OWN_KEYSPACE && after !== undefined && registeredIn({ ...change, record: after })
     if (registered) this.#definitions.set(definitionFingerprint(registered.definition), registered.definition)
     for (const { op, expires } of versionsIn(after))
-      if (expires !== undefined && !this.#endsAtMs.has(op)) this.#endsAtMs.set(op, expires - this.#site.aheadMs)
+      if (expires !== undefined && !this.#endsAtMs.has(op)) this.#endsAtMs.set(op, expires - this.#aheadMs)
     const [definition, record] = [this.#definitions.get(keyspace), directory.records.read(keyspace, key)]
     if (definition === undefined || record === undefined) return undefined
     const removed = { pod, definition, keyspace, key, record }
     if (after !== undefined) return this.#judgeFreeing(removed, after)
-    if ((this.#drops.get(definition.name) ?? 0) > (definition.drops ?? 0)) return 'erasure'
+    if (this.#dropping.has(definition.name) || this.#dropped.has(keyspace)) return 'erasure'
     const layout = pod.node?.wiring.replica && pod.node.memberChanges.layout
     if (layout === undefined) return undefined
     const list = placementOf(definition, { layout }).listOf(key)
@@ -108,6 +128,14 @@ export class RemovalLaw {
     return this.#beganAtMs + this.#site.pods.nowMs
   }
 
+  get #recentlyFast(): readonly FastClock[] {
+    return this.#fastClocks.filter(({ toMs }) => toMs >= this.#site.pods.nowMs)
+  }
+
+  get #aheadMs(): number {
+    return Math.max(0, ...this.#recentlyFast.map(({ aheadMs }) => aheadMs))
+  }
+
   #isLive({ op, value, expires = Infinity }: Version): boolean {
     return value !== null && (this.#endsAtMs.get(op) ?? expires) > this.#nowMs
   }
@@ -121,7 +149,8 @@ export class RemovalLaw {
   }
 
   #judgeCollection(removed: Removed, layout: ClusterLayout): void {
-    const { plan, aheadMs, fastClocks, hasRolledBack } = this.#site
+    const { plan, hasRolledBack } = this.#site
+    const [aheadMs, fastClocks] = [this.#aheadMs, new Set(this.#recentlyFast.map(({ machine }) => machine))]
     const { record } = removed
     const graceMs = plan.setting.hasShortGrace === true ? SHORT_GRACE_MS : Infinity
     if (versionsIn(record).some((version) => this.#isLive(version))) {

@@ -257,8 +257,9 @@ async function tellAlterAndDrop(teller: Teller): Promise<void> {
   await teller.call(`alterKeyspace(scratch, ${JSON.stringify(options)})`, alter)
   await expect('first', 'an alter')
   await sleep(teller.leftMs / 2)
-  teller.stage.site.removals.allowDrop('scratch')
-  const dropped = await teller.call('dropKeyspace(scratch)', (store) => store.dropKeyspace('scratch'))
+  const dropped = await teller.stage.site.removals.dropping('scratch', () =>
+    teller.call('dropKeyspace(scratch)', (store) => store.dropKeyspace('scratch')),
+  )
   if (!dropped.isOk) return
   waiting = dropped.value.waiting
   await expect(undefined, 'a drop')

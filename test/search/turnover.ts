@@ -19,8 +19,9 @@ export function tellDrops(teller: Teller, name: string, options: MapOptions<numb
   }
   return teller.inRounds(async (round) => {
     if (kept !== undefined) await check(kept, 'a drop and a set')
-    site.removals.allowDrop(name)
-    const dropped = await teller.call(`dropKeyspace(${name})`, (store) => store.dropKeyspace(name))
+    const dropped = await site.removals.dropping(name, () =>
+      teller.call(`dropKeyspace(${name})`, (store) => store.dropKeyspace(name)),
+    )
     // The replicas that wait still serve the old keys, and a drop in doubt can take effect later.
     isSure = dropped.isOk && dropped.value.waiting.length === 0
     await check('', 'a drop')
