@@ -16,10 +16,10 @@ test.for(Array.from({ length: 20 }, (_, at) => at + 1))('the run of seed %i: bre
 })
 
 test('the command: replays a plan, and reports it as JSON', () => {
-  const { status, stdout } = search('--json', '--plan', JSON.stringify(drawPlan(1_797)))
+  const { status, stdout } = search('--json', '--plan', JSON.stringify(drawPlan(1_799)))
   expect([status, JSON.parse(stdout)]).toMatchObject([
     0,
-    { seed: 1_797, runs: 1, findings: [], pairs: { 'set + set': 1 } },
+    { seed: 1_799, runs: 1, findings: [], pairs: { 'set + set': 1 } },
   ])
 })
 

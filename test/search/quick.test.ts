@@ -10,7 +10,7 @@ import { Run } from './run.ts'
 import { examine } from './search.ts'
 import { Site } from './site.ts'
 
-test.for([461, 739, 1_797])('the run of seed %i: breaks no law', async (seed) => {
+test.for([461, 739, 1_799])('the run of seed %i: breaks no law', async (seed) => {
   const { story, writes } = await withWorlds((runWorld) => examine(drawPlan(seed), runWorld))
   expect(story).toBeUndefined()
   expect(writes).toBeGreaterThan(0)
