@@ -141,8 +141,9 @@ function moves(script: Script): void {
 /** A process is cut off with an open proposal, and a new one replaces it. Both sides write the same keys, and its data returns. */
 function exile(script: Script): void {
   const shared = script.keys('p', 2 * script.pods)
-  script.call(0, 'set', shared, { level: 'all' })
-  script.call(200, 'update', script.keys('p', 4))
+  const proposed = script.keys('p', 8)
+  script.call(0, 'set', [...shared, ...proposed.slice(4)], { level: 'all' })
+  script.call(200, 'update', proposed)
   script.event(199, 'cut', 14_000, { shape: 'pod', cue: 'proposal', at: 0 })
   script.event(1_000, 'scale', 1_000, { adds: 1 })
   script.event(24_000, 'scale', 1_000, { drops: 1 })
@@ -215,6 +216,6 @@ export function scenesOf(
     for (; scenes.length > 0; script.fromMs += SCENE_MS) scenes.splice(dice.below(scenes.length), 1)[0]?.(script)
   }
   script.fromMs = forMs + 2_000
-  if (dice.oneIn(2)) olderCopy(script)
+  if (!dice.oneIn(4)) olderCopy(script)
   return { steps: script.steps, forMs }
 }

@@ -41,18 +41,25 @@ const REASONS: Readonly<Record<string, readonly RegExp[]>> = {
     /record-eraser.ts tick: if \(page/,
     /tombstone-gc.ts answered/,
   ],
-  'It takes older copies that confirm each other, after which no law holds.': [/#showsLostWrite/],
+  'It takes an older copy that counts as confirmed, alone or beside another. No law holds then, so stories/repair/returns.test.ts has those.':
+    [/#showsLostWrite|return "conflict"|=== "conflict"/],
   'A drop, a move or a delete has to overtake one message or page. It then leaves the record as it is.': [
     /mergeOffered: if \(definition\d* === void 0|does not know the keyspace|the key has moved|replies\.length === 0/,
     /#heldMs: if \(digest !== 0|#offer: if \(this\.#pass !== pass|drop: if \(bytes === 0/,
     /#free: if \((?:record\d* === void 0|proofs\.upToMs === -Infinity)/,
     /expired-registers.ts tick: if \(definition\d* === void 0/,
   ],
-  'It only chooses an answer, and stores the same either way.': [/besideOf: return earlier|needsRoom: /],
-  'A scene aims at it, and misses in some blocks of 30 runs.': [
-    /isInConflict|=== "conflict"|addsProposal|awaitsDebtor|scanFoundNone|it has just started|loaded: for|#begin: if \(round\.isOver/,
+  'A repair has to overtake the write that it copies. It only chooses the answer to that write.': [
+    /besideOf: return earlier/,
   ],
-  'Only a real disk, or a report, asks for it.': [/ isDue:|readStamp|get size|step\.logs\.push/],
+  'A full disk has to meet a register in the midst of a round. It only decides whether that round is refused.': [
+    /needsRoom: /,
+  ],
+  'A scene aims at it, and misses in some blocks of 30 runs.': [
+    /isInConflict: return|addsProposal|collectedUpTo === void 0|source === "probe"|source !== "operator"|it has just started/,
+    /awaitsDebtor|scanFoundNone|loaded: for|#begin: if \(round\.isOver|#erase: if \(record/,
+  ],
+  'Only a real disk, or a report, asks for it.': [/ isDue:|readStamp|step\.logs\.push/],
 }
 
 export function reasonFor({ file, function: name, text }: Branch): string | undefined {

@@ -35,10 +35,6 @@ export class CollectionRound {
     this.endsAtMs = endsAtMs
   }
 
-  get size(): number {
-    return this.#candidates.length
-  }
-
   /** Whether the round has no room for another key. */
   get isFull(): boolean {
     return this.#candidates.length >= COLLECTED_MAX || this.#sizeBytes >= SIZE_BYTES_MAX

@@ -1,6 +1,6 @@
 /** The copies of the key on each replica, and the result of the last call with its receipt. */
 import { byId, chip, el, msText, show } from './dom.js'
-import { isUnknown } from './values.js'
+import { hasUnknownCopies } from './values.js'
 
 /**
  * @import { ClusterState } from '../cluster-view.ts'
@@ -8,7 +8,7 @@ import { isUnknown } from './values.js'
  * @typedef {{ kind: string, via: string, key: string, value?: string | undefined }} Asked
  */
 
-/** @typedef {{ id: string, isHere: boolean, hasNotAnswered: boolean, values: readonly unknown[], vectors: readonly (string | undefined)[], revision: number | undefined }} CopyRow */
+/** @typedef {{ id: string, isHere: boolean, isUnknown: boolean, values: readonly unknown[], vectors: readonly (string | undefined)[], revision: number | undefined }} CopyRow */
 
 /** @param {ClusterState} state */
 export function showCopies({ replicas, play }) {
@@ -19,7 +19,7 @@ export function showCopies({ replicas, play }) {
       return {
         id,
         isHere: state === 'running',
-        hasNotAnswered: isUnknown({ state, copies }),
+        isUnknown: hasUnknownCopies({ state, copies }),
         values: copy?.values ?? [],
         vectors: side === 'ap' ? vectors : [],
         revision: copy?.revision,
@@ -41,7 +41,7 @@ function copiesTable(key, rows) {
     el(
       'tbody',
       {},
-      ...rows.map(({ id, isHere, hasNotAnswered, values, vectors, revision }) =>
+      ...rows.map(({ id, isHere, isUnknown, values, vectors, revision }) =>
         el(
           'tr',
           { class: isHere ? '' : 'away' },
@@ -50,7 +50,7 @@ function copiesTable(key, rows) {
             'td',
             {},
             ...(values.length === 0
-              ? [el('span', { class: 'none' }, hasNotAnswered ? 'unknown' : '–')]
+              ? [el('span', { class: 'none' }, isUnknown ? 'unknown' : '–')]
               : values.flatMap((value, at) => [chip(value), vectorOf(vectors[at])])),
           ),
           el('td', { class: 'revision' }, revision === undefined || revision === 0 ? '' : `rev ${revision}`),

@@ -34,13 +34,13 @@ export function drawValues(group, copies, radius) {
  *
  * @param {{ state: string, copies?: ReplicaView['copies'] }} replica
  */
-export function isUnknown({ state, copies }) {
+export function hasUnknownCopies({ state, copies }) {
   return copies === undefined && state !== 'running'
 }
 
-/** @param {Parameters<typeof isUnknown>[0]} replica */
+/** @param {Parameters<typeof hasUnknownCopies>[0]} replica */
 export function valuesText(replica) {
-  if (isUnknown(replica)) return 'its copies are unknown'
+  if (hasUnknownCopies(replica)) return 'its copies are unknown'
   const { copies } = replica
   const of = (/** @type {string[]} */ texts) => texts.join(' and ') || 'nothing'
   return `AP holds ${of(textsOf(copies?.ap))}, CP holds ${of(textsOf(copies?.cp))}`
