@@ -97,7 +97,15 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     file: 'core/dots/dot-assigner.ts',
     before: 'if (collectedUpTo === 0 || replaces === undefined) return by',
     after: 'return by',
-    breaks: 'an update of an absent key ranks above collected tombstones',
+    breaks: 'a write of an absent key ranks above collected tombstones',
+    tests: ['unit/core/dots/dot-assigner.test.ts'],
+  },
+  {
+    name: 'agreed-update-of-absent-key-ranks-lowest',
+    file: 'core/updates/agreement.ts',
+    before: 'rankOfAbsent(basis.round.collectedUpTo)',
+    after: 'rankOfAbsent(0)',
+    breaks: 'so does an update on which the replicas agree',
     tests: ['stories/maps/updates.test.ts'],
   },
   {

@@ -2,10 +2,12 @@
 import { describe, expect, test } from 'vitest'
 import { ordererOf } from '../../../../src/core/ap/coordinating-replica.ts'
 import { placementOf } from '../../../../src/core/model/membership/placement.ts'
+import { definitionFingerprint } from '../../../../src/core/model/options/keyspace-definition.ts'
 import { resolveCore } from '../../../../src/core/model/options/options.ts'
 import { EMPTY_CONTEXT, hasDot } from '../../../../src/core/model/records/causal-context.ts'
 import { deltaOf, EMPTY_RECORD, assign, REPLACED_MAX } from '../../../../src/core/model/records/dotted-record.ts'
-import { rankOf } from '../../../../src/core/model/records/rank.ts'
+import { numbersRecord, OWN_KEYSPACE } from '../../../../src/core/model/records/own-records.ts'
+import { LOWEST_RANK, rankOf, withRank } from '../../../../src/core/model/records/rank.ts'
 import type { DottedRecord, Sibling } from '../../../../src/core/model/records/record.ts'
 import { UNFLUSHED } from '../../../../src/core/requests/operation-name.ts'
 import { CLIENT } from '../host.ts'
@@ -20,6 +22,16 @@ function other(at: number, context = EMPTY_CONTEXT): DottedRecord {
 function stored({ step }: Bench): DottedRecord {
   return step.writes.at(-1)?.record as DottedRecord
 }
+
+test.for([
+  ['a set from a slow clock', { replaces: 'held' }],
+  ['an update without a round', { replaces: 'current', by: withRank({ at: 1 }, LOWEST_RANK) }],
+] as const)('%s, of a key whose tombstone was collected: ranks above that tombstone', ([, write]) => {
+  const mark = { keyspace: OWN_KEYSPACE, key: `/collected/${definitionFingerprint(CARTS)}` }
+  const bench = new Bench((disk) => disk.stage({ ...mark, record: numbersRecord(1, [0, 1, 500]) }))
+  bench.assign('k', write)
+  expect(rankOf(stored(bench).siblings[0] as Sibling).at).toBeGreaterThan(500)
+})
 
 describe('a write beside a version from a fast clock that it has not seen', () => {
   test.for([
