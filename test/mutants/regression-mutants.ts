@@ -23,7 +23,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'if (!this.#found.isAlone && this.#config.hasOlderRecords(definitionFingerprint(definition))) return false',
     after: '',
     breaks: 'a replica that has set the only copy of a key aside does not call the key absent',
-    tests: ['stories/repair/returns.test.ts'],
+    tests: ['unit/core/recovery/recovery.test.ts'],
   },
   {
     name: 'forced-round-waits-for-a-pause',

@@ -52,12 +52,13 @@ class Bench extends HostedReplica {
   readonly sent: LocalMessage[] = []
   readonly notices: Notice[] = []
 
-  constructor(own: readonly RecordWrite[] = [], timeoutMs = 1_000) {
+  constructor(own: readonly RecordWrite[] = [], timeoutMs = 1_000, { hasOlder = false } = {}) {
     const disk = new MemoryDisk()
     for (const write of own) disk.stage(write)
     super(disk, {
       boot: BOOT,
       own,
+      hasOlderRecords: () => hasOlder,
       options: resolveCore({ heartbeatMs: 100, timeoutMs }),
       antiEntropy: { random: new Random(1), usable: () => true, asOf: () => 0 },
       monoMs: 1_000,
@@ -206,6 +207,16 @@ describe('a replica without data', () => {
     bench.told(2, NONE)
     expect(bench.replica.standing.mayRead(definition, false)).toBe(true)
   })
+
+  test.for([false, true])(
+    'with the only copy of its keys: reads at once, unless it has set records aside: %s',
+    (hasOlder) => {
+      const bench = new Bench([], 1_000, { hasOlder })
+      const definition = { ...CARTS, n: 1, read: '1', write: '1' }
+      bench.ask({ ...OPEN, definition, confirmed: true })
+      expect(bench.replica.standing.mayRead(definition, false)).toBe(!hasOlder)
+    },
+  )
 
   test("its boot counter has passed its predecessor's, whom a peer can no longer name: it recovers all the same", () => {
     const bench = new Bench()
