@@ -72,8 +72,8 @@ export const STEPS: Readonly<Record<string, readonly Edit[]>> = {
     ),
     edit(
       'stories/maps/busy-keys.test.ts',
-      "ofMap(store.map('m', { conflicts: 'lww' }))",
-      "ofMap(store.map('m', { conflicts: 'lww', level: 'one' }))",
+      'withMap({ conflicts }, ',
+      "withMap({ conflicts, ...(conflicts === 'lww' && { level: 'one' }) }, ",
     ),
     edit(
       'stories/maps/write-order.test.ts',
