@@ -142,7 +142,7 @@ export const SUPERSEDED: Readonly<Record<string, readonly RegExp[]>> = {
     /that it has accepted: fail in doubt if others have overtaken them/,
     /an update with a short timeout: fails without an effect/,
   ],
-  'A map with lww refuses a strict update': [/lww\W+update: says no in doubt/],
+  'A map with lww refuses a strict update': [/lww\W+update: says no in doubt/, /'lww'.*through the handles bare, open/],
   'setIfAbsent and getAndDelete work in a default map': [/an AP map: refuses both, and changes nothing/],
   'A CP handle takes level: { read, write }': [/"mode":"cp","level":\{"read":"one"\}\}: is refused/],
   'A process becomes ready only when the levels of its handles can be served': [/one misspelt level: is a warning/],
