@@ -5,7 +5,7 @@
  * It takes from the store only where a key is placed. Whether a value has expired follows from the true time.
  */
 import { isSameBallot } from '../../src/core/base/ballot.ts'
-import { presentIn, type ClusterLayout } from '../../src/core/model/membership/layout.ts'
+import { presentIn, readLayout, type ClusterLayout, type Member } from '../../src/core/model/membership/layout.ts'
 import { partsOf, placementOf } from '../../src/core/model/membership/placement.ts'
 import { definitionFingerprint, type KeyspaceDefinition } from '../../src/core/model/options/keyspace-definition.ts'
 import { hasDot } from '../../src/core/model/records/causal-context.ts'
@@ -162,13 +162,8 @@ export class RemovalLaw {
     if (isStillNeeded(record)) this.#report('kept/collected', removed, 'collects a value, token or open round of')
     if (versionsIn(record).some(({ at }) => wallOf(at) + graceMs > this.#nowMs + aheadMs))
       this.#report('kept/early', removed, 'collects within its grace period the tombstone of')
-    const isMember = ({ replicaId, incarnation }: VirtualDirectory['identity']): boolean =>
-      presentIn(layout).some((index) => {
-        const member = layout.members[index]
-        return member?.id === replicaId && (member.incarnation ?? incarnation) === incarnation
-      })
     const behind = this.#others(removed).find(
-      ({ directory, held }) => isMember(directory.identity) && this.#hasReplacedValue(held, record),
+      ({ directory, held }) => this.#hasReplacedValue(held, record) && isOfMember(directory, layout),
     )
     if (behind !== undefined && hasRolledBack) this.#site.excuse('outvoted')
     else if (behind !== undefined)
@@ -218,6 +213,15 @@ interface OtherDisk {
   readonly pod: Pod
   readonly directory: VirtualDirectory
   readonly held: StoredRecord | undefined
+}
+
+/** A later member can have the id of a removed one, so the layout that added it has to be the same too. */
+function isOfMember({ identity, records }: VirtualDirectory, layout: ClusterLayout): boolean {
+  const memberIn = (known: ClusterLayout | undefined): Member | undefined =>
+    known?.members.find(({ id, removedIn }) => id === identity.replicaId && removedIn === undefined)
+  const member = memberIn(layout)
+  if (member?.incarnation !== undefined) return member.incarnation === identity.incarnation
+  return member !== undefined && member.since === memberIn(readLayout(records.own()))?.since
 }
 
 function isStillNeeded(record: StoredRecord): boolean {
