@@ -31,6 +31,8 @@ interface StoredSlot extends Omit<Slot, 'processName' | 'bootstrapNumber'> {
   readonly founding: number
   /** The replicas that this folder has had before. Omitted if it has never belonged to a cluster. */
   readonly former?: readonly Former[]
+  /** The incarnations that were set aside as older copies in this slot. They become former replicas when it is given up. */
+  readonly olderCopies?: readonly number[]
   /** 0.4.0 lists the directories here that it is about to delete. They are kept. */
   readonly obsolete?: unknown
   /** Whether the replica's directory was there before this slot was chosen. */
@@ -57,7 +59,11 @@ export class SlotFolder {
   readonly #replica: string
   readonly #disk: Disk
   #former: readonly Former[] | undefined
+  #olderCopies: readonly number[] = []
   #hasOtherData = false
+  /** The slot that the file has, or will have after `#writing`. */
+  #slot: Slot | undefined
+  #writing: Promise<unknown> = Promise.resolve()
 
   constructor({ dataDir, cluster }: Readonly<Record<'dataDir' | 'cluster', string>>) {
     this.#dataDir = dataDir
@@ -83,12 +89,14 @@ export class SlotFolder {
       const message = `${this.#file} cannot be read (${cause.message}). Move ${dataDir} away: the replica then begins without data, and recovers from the others.`
       throw new QuorateError('QUORATE_STORAGE', message, { cause })
     }
-    const { cluster, former, obsolete: _, hasOtherData = false, process: processName, founding, ...slot } = stored
+    const { cluster, former, olderCopies = [], obsolete: _, hasOtherData = false, process, founding, ...slot } = stored
     if (cluster !== this.#cluster)
       throw invalid(`${dataDir} belongs to cluster ${cluster}, not to ${this.#cluster}: name another directory`)
     this.#former = former
+    this.#olderCopies = olderCopies
     this.#hasOtherData = hasOtherData
-    return { ...slot, processName, bootstrapNumber: founding }
+    this.#slot = { ...slot, processName: process, bootstrapNumber: founding }
+    return this.#slot
   }
 
   /** As `read`, for a process that is about to start. Notes a loss first, since each attempt to start leaves an empty directory. */
@@ -109,9 +117,22 @@ export class SlotFolder {
       founding: bootstrapNumber,
       ...slot,
       ...(this.#former && { former: this.#former }),
+      ...(this.#olderCopies.length > 0 && { olderCopies: this.#olderCopies }),
       ...(this.#hasOtherData && folderOf(whole).writes === 'none' && { hasOtherData: true }),
     }
-    await this.#replace(this.#file, `${JSON.stringify(stored, undefined, 2)}\n`)
+    const written = this.#writing.then(() => this.#replace(this.#file, `${JSON.stringify(stored, undefined, 2)}\n`))
+    this.#slot = whole
+    this.#writing = written.catch(() => {})
+    await written
+  }
+
+  /**
+   * Notes that a member has recognised the data as an older copy. The replica that follows it may lose the slot before it has heard
+   * of its predecessor. Throws `QUORATE_STORAGE`.
+   */
+  async noteOlderCopy(incarnation: number): Promise<void> {
+    this.#olderCopies = [...new Set([...this.#olderCopies, incarnation])]
+    if (this.#slot !== undefined) await this.write(this.#slot)
   }
 
   /**
@@ -170,22 +191,24 @@ export class SlotFolder {
     const { own, incarnation: present } = await this.ownRecords(slot)
     const [self] = own.flatMap((write) => readSelf(write) ?? [])
     // Data without a keyspace has no record.
-    const incarnations = own.some((write) => registeredIn(write) !== undefined) ? [present, ...(self?.past ?? [])] : []
+    const hasRecords = own.some((write) => registeredIn(write) !== undefined)
+    const older = new Set([...(self?.past ?? []), ...this.#olderCopies])
     // The start that the members have refused can have raised the boot counter once.
     const { incarnation: synced, bootCounter = -Infinity } = await this.#syncedBoot()
     const isSynced = synced === present && (self?.bootCounter ?? Infinity) <= bootCounter + 1
     const { writes } = folderOf(slot, isSynced)
     const earlier = this.#disk.setAsideFrom(this.#replica).length > 0 ? (this.#former ?? []) : []
-    const added = incarnations.map((incarnation, at) => ({
+    const added = [...(hasRecords ? [present] : []), ...older].map((incarnation) => ({
       incarnation,
       founding,
       chosenIn,
-      isHandedOver: writes === 'shared' && at === 0,
-      mayHaveForked: slot.hasServedAlone === true || at > 0,
+      isHandedOver: writes === 'shared' && !older.has(incarnation),
+      mayHaveForked: slot.hasServedAlone === true || older.has(incarnation),
     }))
     this.#former = writes === 'local' ? earlier : [...earlier, ...added]
+    this.#olderCopies = []
     await this.write(givenUpSlot(slot))
-    if (incarnations.length === 0) await this.#disk.erase(this.#replica)
+    if (!hasRecords) await this.#disk.erase(this.#replica)
     return this.#setAside()
   }
 
@@ -201,6 +224,8 @@ export class SlotFolder {
   async forget(): Promise<void> {
     await this.#setAside()
     this.#former = undefined
+    this.#olderCopies = []
+    this.#slot = undefined
     await removeFile(this.#file)
   }
 

@@ -179,6 +179,8 @@ export const CLUSTER_ID = 'quorate'
 export interface ReplicaSlot extends Pick<FleetInputs, 'bootstrapNumber' | 'silentMs' | 'presence'> {
   /** @internal Tells whether this process has run a replica of this cluster over the data with this incarnation. */
   readonly formerOf?: (incarnation: number) => FormerReplica | undefined
+  /** @internal Is awaited before the data with this incarnation is set aside as an older copy. */
+  readonly noteOlderCopy?: (incarnation: number) => Promise<void> | undefined
   /** @internal As in `MeshConfig`. */
   readonly onOtherData?: (url: string) => void
 }

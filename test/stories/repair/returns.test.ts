@@ -224,6 +224,36 @@ test.for(['fleet', 'named'] as const)('a snapshot that is put back twice, %s: no
   }),
 )
 
+test.for(['keeps running', 'is restarted'] as const)(
+  'an older copy whose member is replaced before it has recovered, and whose process %s: its writes count',
+  (how) =>
+    inRack({}, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const carts = rack.node('a').map('carts')
+      await carts.set('noise', 0, { level: 'all' })
+      const restore = rack.snapshot('c')
+      for (let second = 0; second < 3; second++) await Promise.all([carts.set('noise', second), sleep(1_000)])
+      await carts.delete('noise')
+      rack.crash('c')
+      restore()
+      rack.cutOff('c')
+      await rack.fleet('c')
+      await rack.node('c').map('carts').setMany(ENTRIES, { level: 'one' })
+      rack.heal()
+      while (!rack.log.join().includes('the data is an older copy')) await sleep(1)
+      rack.cutOff('c')
+      await sleep(5_000)
+      await rack.fleet('d')
+      await sleep(5_000)
+      if (how === 'is restarted') rack.crash('c')
+      rack.heal()
+      if (how === 'is restarted') await rack.fleet('c')
+      await sleep(25_000)
+      expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
+      expect([rack.has('c', ASIDE), rack.node('c').health().warnings]).toEqual([false, []])
+    }),
+)
+
 test('an older copy of the only holder, which a joining replica detects: no key looks absent', () =>
   inRack({ leaseMsMax: 5_000 }, async (rack) => {
     const maps = () => [rack.node('a').map('carts', { n: 1 }), rack.node('a').map('seats', { mode: 'cp', n: 1 })]
