@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { ANSWER_CELLS, answerSections } from '../../../src/tools/bench/matrix/answer.ts'
 import { adviceSections } from '../../../src/tools/bench/matrix/advice.ts'
+import { comparedSections, comparisonsOf } from '../../../src/tools/bench/matrix/comparison.ts'
 import { matrixSections } from '../../../src/tools/bench/matrix/part.ts'
 import { frontPlots } from '../../../src/tools/bench/matrix/pictures.ts'
 import { simulated } from '../../../src/tools/bench/matrix/lab.ts'
@@ -134,6 +135,19 @@ describe('the matrix', () => {
     expect(contents?.rows.map(({ name }) => name)).toEqual(tables.slice(0, 2).map(({ title }) => title))
     expect(tables[0]?.title).toBe('One rack, a partition that heals, half reads, from nodes')
     checkWidth(sections)
+  })
+})
+
+describe('a comparison with a quorum set', () => {
+  it('says what the set is and why writes can be slow before any second table, and breaks no command', async () => {
+    const [cells, results] = await measured({ question: { w: [2, 'a and (b or c)'] } }, 60)
+    const text = renderSections(comparedSections(comparisonsOf(cells, results), { part: 'answer' }), { colour: false })
+    const [firstScreen] = text.split('R against W')
+    expect(firstScreen).toContain("map-w-set1 is map(name, { write: 'a and (b or c)' }).")
+    expect(firstScreen?.replaceAll('\n', ' ')).toContain('their writes can queue')
+    const commands = text.split('\n').filter((line) => line.includes('quorate alter'))
+    expect(commands).not.toEqual([])
+    for (const line of commands) expect(line).toMatch(/--write (?:\w+|".*")$/)
   })
 })
 

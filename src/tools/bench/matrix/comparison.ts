@@ -13,6 +13,7 @@ import type { CellResult } from './tally.ts'
 
 /** A run that ends late with a median above this has not kept up with its rate. */
 const QUEUED_US = 250_000
+const SKEW_LEGEND = 'A few keys get most calls, so their writes can queue, which raises the p99.'
 
 export interface Comparison extends Group {
   /** The first of its cells. The others differ only in their settings. */
@@ -71,6 +72,7 @@ export function brokenPromises(result: CellResult, { where }: Source): string[] 
 /** The first table of a part has the legends. */
 export function tableSection(comparison: Comparison, { part, where, leftOut = [] }: Source, isFirst: boolean): Section {
   const { key, title, results } = comparison
+  const { profile, workload } = comparison.cell
   const heals = results.some(({ recoveryMs }) => recoveryMs !== undefined)
   const conditions = conditionsOf(comparison, where)
   const hasBounds = results.some(({ options }) => 'maxStaleMs' in options)
@@ -86,15 +88,11 @@ export function tableSection(comparison: Comparison, { part, where, leftOut = []
     rows: results.map(cellRow),
     conclusion: [
       ...conclusionOf(results),
-      `${where ?? `Simulated, with ${comparison.cell.profile.about}`}. ${STALE_LEGEND}`,
+      ...sets.map(({ setting, call }) => `${setting} is ${call}.`),
+      `${where ?? `Simulated, with ${profile.about}`}. ${STALE_LEGEND}${workload.choice === 'zipfian' ? ` ${SKEW_LEGEND}` : ''}`,
     ],
     continued: cellCounts(results),
-    notes: [
-      conditions,
-      ...sets.map(({ setting, call }) => `${setting} is ${call}.`),
-      ...results.flatMap(caveatsOf),
-      ...(isFirst ? [...leftOut, CELL_LEGEND] : []),
-    ],
+    notes: [conditions, ...results.flatMap(caveatsOf), ...(isFirst ? [...leftOut, CELL_LEGEND] : [])],
     plots: [
       ...frontPlots(title, results),
       ...(heals ? timelinePlots(title, results) : [...distributionPlots(title, results), ...agePlots(title, results)]),

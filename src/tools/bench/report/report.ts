@@ -93,8 +93,8 @@ function tableLines(table: Table, paint: Paint): string[] {
   return [paint('dim', head), ...lines]
 }
 
-/** "R = 2" and "7 ms" stay in one line. */
-const BREAK = /(?<!=) (?!(?:=|%|ms|s)(?:\W|$))/
+/** "R = 2" and "7 ms" stay in one line, and so does a command at the end of a text. */
+const BREAK = /(?<!=|: quorate.*) (?!(?:=|%|ms|s)(?:\W|$))/
 
 function wrapped(text: string): string[] {
   const lines: string[] = []
