@@ -71,7 +71,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     before: 'step.dependsOnAll = true',
     after: 'step.dependsOnAll = false',
     breaks: 'an update that loses a race runs again, also while a disk stalls',
-    tests: ['stories/calls/slow-disks.test.ts'],
+    tests: REPLICA,
   },
   {
     name: 'copy-of-request-assigned',

@@ -425,6 +425,14 @@ describe('assigning', () => {
     bench.replica.forget(CLIENT)
     expect(bench.ask(copied).answers).toMatchObject([{ kind: 'assigned', counter: REPLACED_MAX + 4 }])
   })
+
+  test('a copy that comes too late: its refusal waits for the disk, as the answer to the first may', () => {
+    const bench = Bench.ready()
+    const copied = assignOf(1)
+    bench.ask(copied)
+    for (let n = 0; n <= REPLACED_MAX + 1; n++) bench.ask(assignOf(100 + n, { at: 100 + n, context: seen(n + 1) }))
+    expect(bench.ask(copied)).toMatchObject({ answers: [{ code: 'too-late' }], step: { dependsOnAll: true } })
+  })
 })
 
 describe('refusing', () => {
