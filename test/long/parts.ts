@@ -19,7 +19,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   rows: { has: 'the rows of tables in virtual time that .ci/run leaves out', args: [...VITEST, '--mode', 'slow-rows'] },
   'real-rows': { has: 'the same on real processes', args: [...VITEST, '--mode', 'real-rows'] },
   'previous-release': {
-    has: 'the stories and examples of the previous release, against this source',
+    has: 'the stories, examples and code blocks of the previous release, against this source',
     args: script('test/long/previous-release.ts'),
   },
   searches: {

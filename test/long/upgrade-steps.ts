@@ -13,6 +13,10 @@ const edit = (file: string, before: string, after: string): Edit => ({ file, bef
 /** By the step of the changelog. */
 export const STEPS: Readonly<Record<string, readonly Edit[]>> = {
   'Give a fleet QUORATE_FIRST_START': [
+    edit('real/docs-excerpts.ts', 'size: 3, secret', "size: 3, firstStart: 'always', secret"),
+    edit('real/docs-excerpts.ts', "= 'shop:8080'", "= 'shop:8080'; process.env.QUORATE_FIRST_START = 'always'"),
+    edit('real/docs-excerpts.ts', 'names.quorate =', "process.env.QUORATE_FIRST_START = 'always'; names.quorate ="),
+    edit('../docs/operate/deployment.md', "'shop:7101', secret })", "'shop:7101', firstStart: 'always', secret })"),
     edit(
       'search/platform/pods.ts',
       '{ discover: `shop:${PORT}`, ',
@@ -42,6 +46,8 @@ export const STEPS: Readonly<Record<string, readonly Edit[]>> = {
     edit('stories/fleet/deploys.test.ts', "'only joins'", "'creates none'"),
   ],
   'To stay in memory, pass memory: true': [
+    edit('real/docs-excerpts.ts', "'always', secret", "'always', memory: true, secret"),
+    edit('real/docs-excerpts.ts', 'port: 7101 }, peers, secret', 'port: 7101 }, peers, memory: true, secret'),
     edit(
       'search/platform/pods.ts',
       'this.hasDisk(pod) && { dataDir: this.dataOf(pod) }',
@@ -100,6 +106,9 @@ export const STEPS: Readonly<Record<string, readonly Edit[]>> = {
       "const { context } = await keyspace.get('k')\n    await keyspace.put('k', 'v')\n    await keyspace.delete('k', { context })\n",
     ),
     edit('stories/maps/sibling-budget.test.ts', "() => keyspace.delete('k'),", ''),
+  ],
+  'With the types of Node.js 26, write tracingChannel<CallTrace>': [
+    edit('../docs/reference/metrics.md', 'tracingChannel<object, CallTrace>', 'tracingChannel<CallTrace>'),
   ],
   'No step, since no program sees it: the tests reach into the source, or rely on the wording of a log': [
     edit('stories/fleet/folders.test.ts', '{ claimed }', '{ claimedSlot as claimed }'),
