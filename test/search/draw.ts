@@ -47,7 +47,7 @@ export function drawPlan(seed: number, style: Style = styleOf(seed)): Plan {
   if (COLLECTING.has(seed % 20)) return { style, seed, ...ofCollection(dice) }
   if (seed % 5 === 3) return { style, seed, ...underLoad(dice) }
   if (seed % 10 === 4) return { style, seed, ...ofStarts(dice) }
-  if (seed % 20 === 9 || seed % 20 === 11) return { style, seed, ...ofDeploys(dice) }
+  if (seed % 20 === 9 || seed % 20 === 11) return { style, seed, ...ofDeploys(dice, seed % 20 === 9) }
   const drawn = seed % 10 === 2 || seed % 10 === 6 ? overZones(dice) : overlapping(dice)
   return {
     style,
@@ -243,13 +243,13 @@ const DEPLOY_MS = 15_000
 const FREEING_MS = 150_000
 
 /** A fleet without volumes is deployed several times, so that actors pass to heirs. A fault can meet each deploy. */
-function ofDeploys(dice: Dice): Omit<Overlapping, 'seed'> {
+function ofDeploys(dice: Dice, hasShortGrace: boolean): Omit<Overlapping, 'seed'> {
   const { bytesPerMs: _, hasShortGrace: __, ...drawn } = recommendedOf(dice)
   const setting: Setting = {
     ...drawn,
     storage: dice.one('ephemeral', 'ephemeral', 'memory'),
     isTuned: true,
-    ...(dice.oneIn(4) && { hasShortGrace: true }),
+    ...(hasShortGrace && { hasShortGrace }),
   }
   const deploys = times(dice.one(2, 3), (at): Timed[] => {
     const atMs = 3_000 + at * DEPLOY_MS
@@ -259,7 +259,7 @@ function ofDeploys(dice: Dice): Omit<Overlapping, 'seed'> {
     return [{ kind: 'rollout', at: 0, forMs: 3_000, atMs }, ...faults]
   }).flat()
   // Some or all clocks run an hour ahead, for as long as it takes to free a value.
-  const clocks = times(setting.hasShortGrace === true ? 0 : dice.one(0, 1, setting.pods), (at): Timed => {
+  const clocks = times(hasShortGrace ? 0 : dice.one(0, 1, setting.pods), (at): Timed => {
     return { kind: 'wrong clock', at, byMs: 3_600_000, forMs: FREEING_MS, atMs: endOf(deploys) + DEPLOY_MS }
   })
   const maps = { p: { mode: 'ap' }, q: { mode: 'ap', type: dice.one('set', 'map') } } as const

@@ -154,6 +154,8 @@ function exile(script: Script): void {
     const [own, contested] = [shared.slice(by, by + 1), shared.slice(script.pods + by, script.pods + by + 1)]
     script.call(600, 'set', [...own, ...contested], { by, level: 'one' })
     for (const map of ['p', 'r', 't'] as const) script.call(900, 'set', script.keys(map, 2), { by, level: 'one' })
+    // Behind the cut, this leaves a promise for a key without a state.
+    script.call(400, 'update', script.keys('s', 1), { by })
     script.call(2_700, 'set', script.keys('q', 3), { by })
     script.call(7_000 + 100 * by, 'update', shared.slice(script.pods), { by })
   }

@@ -14,7 +14,7 @@ import type { Caller } from './site.ts'
 import { Teller, type Stage, type Told } from './teller.ts'
 import { tellInbox, tellLogout, tellTags } from './everyday.ts'
 import { tellDrops, tellJournal, tellLateRetries, tellLeases, tellSiblings } from './turnover.ts'
-import { tellCache, tellFences, tellTallies, tellTwins } from './years.ts'
+import { tellCache, tellFences, tellHeirlooms, tellTallies, tellTwins } from './years.ts'
 
 export function tell(story: Story, stage: Stage): Promise<unknown> {
   const teller = new Teller(story, stage)
@@ -45,7 +45,7 @@ export function tell(story: Story, stage: Stage): Promise<unknown> {
     case 'bank':
       return tellBank(teller)
     case 'tallies':
-      return tellTallies(teller)
+      return Promise.all([tellTallies(teller), tellHeirlooms(teller)])
     case 'cache':
       return Promise.all([tellCache(teller), tellTwins(teller)])
     case 'fences':

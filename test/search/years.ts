@@ -1,6 +1,7 @@
 /** Stories about what keeps a store small: actors that pass to successors, and expired values that are freed. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplicatedMap, Store } from '../../src/index.ts'
+import type { Caller } from './site.ts'
 import type { Teller } from './teller.ts'
 
 const COUNTERS = 6
@@ -36,9 +37,67 @@ export async function tellTallies(teller: Teller): Promise<void> {
   }
 }
 
+const HEIRLOOMS = { busy: 40, resting: 4 }
+const NEW_MS = 1_500
+const PUT_MS = 50
+
+/**
+ * All processes add siblings, which none of them has seen. An heir that claims dots of a key that it has yet to fetch replaces one.
+ * Other keys are deleted, and rest until the end. An heir that reuses one of their dots loses its write to the old context.
+ */
+export async function tellHeirlooms(teller: Teller): Promise<void> {
+  const heirlooms = (store: Store) => store.keyspace<number>('heirlooms')
+  const keysOf = (kind: keyof typeof HEIRLOOMS): string[] =>
+    Array.from({ length: HEIRLOOMS[kind] }, (_, at) => `${kind}-${at}`)
+  const [busy, resting] = [keysOf('busy'), keysOf('resting')]
+  const kept = new Map([...busy, ...resting].map((key) => [key, new Set<number>()]))
+  let last = 0
+  const put = async (key: string, by: Caller): Promise<void> => {
+    const value = ++last
+    if ((await teller.call('', (store) => heirlooms(store).put(key, value), by)).isOk) kept.get(key)?.add(value)
+  }
+  const putByAll = (key: string): Promise<unknown> => Promise.all(teller.stage.callers().map((by) => put(key, by)))
+  const remove = (key: string, context: string): Promise<unknown> =>
+    teller.call(`heirlooms.delete(${key})`, (store) => heirlooms(store).delete(key, { context }))
+
+  await Promise.all([...busy, ...resting].map(putByAll))
+  const contexts = new Map<string, string>()
+  for (const key of resting) {
+    const read = await teller.call('', (store) => heirlooms(store).get(key))
+    if (!read.isOk) continue
+    kept.get(key)?.clear()
+    contexts.set(key, read.value.context)
+    await remove(key, read.value.context)
+  }
+  // An heir has yet to fetch keys only in its first moments.
+  const [putting, firstSeenAtMs] = [
+    [] as Promise<void>[],
+    new Map(teller.stage.callers().map((by) => [by.machine, -Infinity])),
+  ]
+  while (teller.leftMs > 0) {
+    for (const by of teller.stage.callers()) {
+      if (teller.nowMs - firstSeenAtMs.getOrInsert(by.machine, teller.nowMs) < NEW_MS)
+        putting.push(put(busy[last % busy.length] as string, by))
+    }
+    await sleep(PUT_MS)
+  }
+  await Promise.all(putting)
+  for (const [key, context] of contexts) {
+    await putByAll(key)
+    await remove(key, context)
+  }
+  for (const [key, values] of kept) {
+    const told = await teller.call('', async (store) => (await heirlooms(store).get(key)).siblings)
+    const lost = told.isOk ? [...values.difference(new Set(told.value))] : []
+    if (lost.length > 0) teller.report('seen/siblings', `${key} of heirlooms lacks [${lost.join()}]`)
+  }
+}
+
 const SHORT_MS = 2_000
 /** Longer than any run, and shorter than the error of a wrong clock. */
 const LONG_MS = 1_800_000
+/** Each replica of a CP map frees some of these, and passes over the others. */
+const SHORT_KEYS = ['short', 'short-1', 'short-2', 'short-3', 'short-4', 'short-5']
 
 /** Values of two seconds are freed meanwhile. Those of half an hour stay, and so does one that has replaced an expiring value. */
 export async function tellCache(teller: Teller): Promise<void> {
@@ -49,7 +108,7 @@ export async function tellCache(teller: Teller): Promise<void> {
     maps.map(async ([name, options]) => {
       const pages = (store: Store): ReplicatedMap<string> => store.map<string>(name, options)
       const filled = await teller.call(`${name}: fill`, async (store) => {
-        await pages(store).set('short', 'short', { ttlMs: SHORT_MS })
+        await Promise.all(SHORT_KEYS.map((key) => pages(store).set(key, 'short', { ttlMs: SHORT_MS })))
         await pages(store).set('long', 'long', { ttlMs: LONG_MS })
         await pages(store).set('renewed', 'short', { ttlMs: SHORT_MS })
         await pages(store).set('renewed', 'renewed')
