@@ -73,6 +73,7 @@ export function brokenPromises(result: CellResult, { where }: Source): string[] 
 export function tableSection(comparison: Comparison, { part, where, leftOut = [] }: Source, isFirst: boolean): Section {
   const { key, title, results } = comparison
   const { profile, workload } = comparison.cell
+  const canQueue = workload.choice === 'zipfian' && workload.keys > 1 && results.some(({ write }) => write.samples > 0)
   const heals = results.some(({ recoveryMs }) => recoveryMs !== undefined)
   const conditions = conditionsOf(comparison, where)
   const hasBounds = results.some(({ options }) => 'maxStaleMs' in options)
@@ -89,7 +90,7 @@ export function tableSection(comparison: Comparison, { part, where, leftOut = []
     conclusion: [
       ...conclusionOf(results),
       ...sets.map(({ setting, call }) => `${setting} is ${call}.`),
-      `${where ?? `Simulated, with ${profile.about}`}. ${STALE_LEGEND}${workload.choice === 'zipfian' ? ` ${SKEW_LEGEND}` : ''}`,
+      `${where ?? `Simulated, with ${profile.about}`}. ${STALE_LEGEND}${canQueue ? ` ${SKEW_LEGEND}` : ''}`,
     ],
     continued: cellCounts(results),
     notes: [conditions, ...results.flatMap(caveatsOf), ...(isFirst ? [...leftOut, CELL_LEGEND] : [])],
