@@ -30,7 +30,7 @@ export async function openAlone(given: Partial<FleetOptions> & { readonly dataDi
     silentMs: policy.silentMs,
     presence: () => presence,
     formerOf: (incarnation: number) => folder.formerOf({ incarnation, bootstrapNumber }),
-    noteOlderCopy: (incarnation: number) => folder.noteOlderCopy(incarnation),
+    noteOlderCopy: folder.noteOlderCopy.bind(folder),
   }
   const named = { ...node, id, process, peers, dataDir: replicaDirectory(dataDir) }
   const layout = initialLayout(size)

@@ -12,7 +12,7 @@ import { errorFrom } from '../../core/base/shape.ts'
 import type { Departed } from '../../core/fleet/departure.ts'
 import type { RecordWrite } from '../../core/model/records/record.ts'
 import { registeredIn } from '../../core/registry/registered-keyspaces.ts'
-import type { FormerReplica } from '../../core/offers/earlier-data.ts'
+import type { FormerReplica, OlderCopy } from '../../core/offers/earlier-data.ts'
 import { readSelf } from '../../core/recovery/boot-counter.ts'
 import { folderOf, givenUpSlot, vacated, withoutData, type Slot } from '../../core/fleet/folder-state.ts'
 import { currentSystem } from '../../runtime/host-system.ts'
@@ -31,8 +31,8 @@ interface StoredSlot extends Omit<Slot, 'processName' | 'bootstrapNumber'> {
   readonly founding: number
   /** The replicas that this folder has had before. Omitted if it has never belonged to a cluster. */
   readonly former?: readonly Former[]
-  /** The incarnations that were set aside as older copies in this slot. They become former replicas when it is given up. */
-  readonly olderCopies?: readonly number[]
+  /** The older copies of this slot. They become former replicas when it is given up. */
+  readonly olderCopies?: readonly OlderCopy[]
   /** 0.4.0 lists the directories here that it is about to delete. They are kept. */
   readonly obsolete?: unknown
   /** Whether the replica's directory was there before this slot was chosen. */
@@ -59,7 +59,7 @@ export class SlotFolder {
   readonly #replica: string
   readonly #disk: Disk
   #former: readonly Former[] | undefined
-  #olderCopies: readonly number[] = []
+  #olderCopies: readonly OlderCopy[] = []
   #hasOtherData = false
   /** The slot that the file has, or will have after `#writing`. */
   #slot: Slot | undefined
@@ -127,11 +127,11 @@ export class SlotFolder {
   }
 
   /**
-   * Notes that a member has recognised the data as an older copy. The replica that follows it may lose the slot before it has heard
-   * of its predecessor. Throws `QUORATE_STORAGE`.
+   * The replica that follows an older copy cannot keep this note: it may lose the slot before it has heard of its predecessor, and its
+   * data ends with the slot. Throws `QUORATE_STORAGE`.
    */
-  async noteOlderCopy(incarnation: number): Promise<void> {
-    this.#olderCopies = [...new Set([...this.#olderCopies, incarnation])]
+  async noteOlderCopy(copy: OlderCopy): Promise<void> {
+    this.#olderCopies = [...this.#olderCopies.filter(({ incarnation }) => incarnation !== copy.incarnation), copy]
     if (this.#slot !== undefined) await this.write(this.#slot)
   }
 
@@ -192,19 +192,23 @@ export class SlotFolder {
     const [self] = own.flatMap((write) => readSelf(write) ?? [])
     // Data without a keyspace has no record.
     const hasRecords = own.some((write) => registeredIn(write) !== undefined)
-    const older = new Set([...(self?.past ?? []), ...this.#olderCopies])
     // The start that the members have refused can have raised the boot counter once.
     const { incarnation: synced, bootCounter = -Infinity } = await this.#syncedBoot()
     const isSynced = synced === present && (self?.bootCounter ?? Infinity) <= bootCounter + 1
     const { writes } = folderOf(slot, isSynced)
     const earlier = this.#disk.setAsideFrom(this.#replica).length > 0 ? (this.#former ?? []) : []
-    const added = [...(hasRecords ? [present] : []), ...older].map((incarnation) => ({
-      incarnation,
-      founding,
-      chosenIn,
-      isHandedOver: writes === 'shared' && !older.has(incarnation),
-      mayHaveForked: slot.hasServedAlone === true || older.has(incarnation),
-    }))
+    const noted = { founding, chosenIn, mayHaveForked: true }
+    // The first entry of an incarnation counts. A merged copy that was put back once more can have taken further writes.
+    const added: Former[] = [
+      ...this.#olderCopies.map(({ incarnation, isMerged }) => ({
+        ...noted,
+        incarnation,
+        isHandedOver: isMerged && incarnation !== present,
+      })),
+      ...(self?.past ?? []).map((incarnation) => ({ ...noted, incarnation, isHandedOver: false })),
+    ]
+    const mayHaveForked = slot.hasServedAlone === true
+    if (hasRecords) added.push({ ...noted, incarnation: present, isHandedOver: writes === 'shared', mayHaveForked })
     this.#former = writes === 'local' ? earlier : [...earlier, ...added]
     this.#olderCopies = []
     await this.write(givenUpSlot(slot))

@@ -22,7 +22,7 @@ import { checkCertificates, type Certificates } from '../../runtime/transport/ce
 import { checkSecret } from '../../runtime/transport/limits.ts'
 import type { TransportLimits } from '../../runtime/transport/transport.ts'
 import type { Peer } from './first-layout.ts'
-import type { FormerReplica } from '../../core/offers/earlier-data.ts'
+import type { FormerReplica, OlderCopy } from '../../core/offers/earlier-data.ts'
 
 export interface NodeOptions extends CoreOptions {
   /**
@@ -179,8 +179,8 @@ export const CLUSTER_ID = 'quorate'
 export interface ReplicaSlot extends Pick<FleetInputs, 'bootstrapNumber' | 'silentMs' | 'presence'> {
   /** @internal Tells whether this process has run a replica of this cluster over the data with this incarnation. */
   readonly formerOf?: (incarnation: number) => FormerReplica | undefined
-  /** @internal Is awaited before the data with this incarnation is set aside as an older copy. */
-  readonly noteOlderCopy?: (incarnation: number) => Promise<void> | undefined
+  /** @internal Is awaited before an older copy is set aside, and again once it is merged. */
+  readonly noteOlderCopy?: (copy: OlderCopy) => Promise<void> | undefined
   /** @internal As in `MeshConfig`. */
   readonly onOtherData?: (url: string) => void
 }

@@ -7,7 +7,7 @@ import { errorFrom } from '../../core/base/shape.ts'
 import { isSpare } from '../../core/model/membership/layout.ts'
 import { indexOf, type Membership } from '../../core/model/membership/membership.ts'
 import { numbersRecord, writeOwn } from '../../core/model/records/own-records.ts'
-import type { EarlierPage, FormerReplica } from '../../core/offers/earlier-data.ts'
+import type { EarlierPage, FormerReplica, OlderCopy, Provenance } from '../../core/offers/earlier-data.ts'
 import type { OfferResult } from '../../core/offers/offer-sender.ts'
 import type { RecordsLog } from '../../core/protocol/notice.ts'
 import type { SetAsideCopy, SetAsideReport, SetAsideRequest } from '../../core/protocol/offer-message.ts'
@@ -37,6 +37,7 @@ export interface SetAsideConfig {
   /** The directory of the replica; `undefined` in memory. */
   readonly dataDir?: string | undefined
   readonly formerOf?: ((incarnation: number) => FormerReplica | undefined) | undefined
+  readonly noteOlderCopy?: ((copy: OlderCopy) => Promise<void> | undefined) | undefined
 }
 
 interface Entry {
@@ -255,19 +256,29 @@ export class SetAsideData {
     const { copy } = entry
     const records = copy.counts.safe + copy.counts.left
     if (!this.#entries.includes(entry)) throw INTERRUPTED
-    this.#hadOlderCopy ||= this.#olderCopies.includes(copy)
+    const isOlderCopy = this.#olderCopies.includes(copy)
+    this.#hadOlderCopy ||= isOlderCopy
     const note = (_: Now, step: Step): void => {
       writeOwn(mergedKey(copy.directory), stays ? numbersRecord(1, []) : undefined, step)
       if (this.#hadOlderCopy) writeOwn(RESOLVED_KEY, numbersRecord(1, []), step)
     }
     // Some receipts are those of this replica, so its writes have to be on the disk first.
     await this.#await<void>((flushed) => this.#host.engine.toReplica(note, flushed))
+    if (stays && isOlderCopy) await this.#noteMerged(copy)
     entry.isMerged = left === 0
     if (stays) return this.#report('merged', records, `the cluster has all of ${nameOf(copy)}, which can be deleted`)
     await copy.erase()
     this.#entries = this.#entries.filter((other) => other !== entry)
     if (left === 0) this.#report('merged', records, `the cluster has all of ${nameOf(copy)}, which is erased`)
     else this.#report('given-up', left, `an operator has discarded ${nameOf(copy)}`)
+  }
+
+  /** A snapshot that was put back twice leaves two copies of one incarnation, and the note stands for both. */
+  async #noteMerged(copy: EarlierCopy): Promise<void> {
+    const { incarnation } = copy.provenance as Provenance
+    const isTwin = (other: EarlierCopy): boolean =>
+      other !== copy && (other.provenance?.incarnation ?? incarnation) === incarnation
+    if (!this.#olderCopies.some(isTwin)) await this.#config.noteOlderCopy?.({ incarnation, isMerged: true })
   }
 
   async #count({ copy, isMerged }: Entry): Promise<void> {

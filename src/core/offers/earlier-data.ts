@@ -3,6 +3,7 @@
  * the pages, and erases the data once the rules here allow it.
  */
 import { QuorateError } from '../base/errors.ts'
+import { isOtherFleet } from '../model/membership/fleet-state.ts'
 import { readLayout } from '../model/membership/layout.ts'
 import { nameIn, type Membership } from '../model/membership/membership.ts'
 import { isIn } from '../model/membership/member-set.ts'
@@ -30,6 +31,13 @@ export interface FormerReplica {
   readonly isHandedOver: boolean
   /** True if the data may have served apart from the cluster: it is an older copy, or no peer could check it at a start. */
   readonly mayHaveForked: boolean
+}
+
+/** An older copy that a process with discovery has set aside, while it stays a member. */
+export interface OlderCopy {
+  readonly incarnation: number
+  /** True once all its records have had receipts. */
+  readonly isMerged: boolean
 }
 
 /** What is known of earlier data, apart from its records. */
@@ -105,7 +113,9 @@ export class EarlierData {
    */
   isOfCluster(provenance: Provenance): boolean {
     const { former, incarnation, fleetCreatedAt } = provenance
-    if (former !== undefined || this.#config.recovery.hadIncarnation(incarnation)) return true
+    const { recovery, membership } = this.#config
+    if (recovery.hadIncarnation(incarnation)) return true
+    if (former !== undefined) return !isOtherFleet(fleetCreatedAt, membership.layout.fleet)
     return fleetCreatedAt !== undefined && this.mayBeOlderCopy(provenance)
   }
 

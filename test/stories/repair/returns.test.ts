@@ -254,6 +254,55 @@ test.for(['keeps running', 'is restarted'] as const)(
     }),
 )
 
+test.for(['stops', 'crashes'] as const)(
+  'an older copy that was merged, and whose process %s after its keys were deleted: needs no order, and none returns',
+  (how) =>
+    inRack({ ...SHORT_GRACE, size: 3 }, async (rack) => {
+      await settledFleet(rack, 'abc')
+      const carts = rack.node('a').map('carts')
+      await carts.setMany(ENTRIES, { level: 'all' })
+      const restore = rack.snapshot('c')
+      for (let second = 0; second < 3; second++) await Promise.all([carts.set('key-0', second), sleep(1_000)])
+      rack.crash('c')
+      restore()
+      await rack.fleet('c')
+      await sleep(15_000)
+      await carts.deleteMany(KEYS)
+      await rack.fleet('d')
+      await sleep(30_000)
+      expect([rack.has('c', ASIDE), rack.copiesOn('abc', 'carts')]).toEqual([true, 0])
+      if (how === 'stops') await rack.stop('c')
+      else rack.crash('c')
+      await sleep(10_000)
+      await rack.fleet('c')
+      await sleep(25_000)
+      expect([rack.has('c', ASIDE), rack.node('c').health().warnings]).toEqual([false, []])
+      await rack.node('a').mergeSetAside()
+      expect(await keysIn(rack.node('a'), 'carts')).toEqual([])
+    }),
+)
+
+test("the records of another fleet in a member's folder: its start fails, and no key of theirs arrives", () =>
+  inRack({}, async (rack) => {
+    const startInTurn = async (): Promise<void> => {
+      for (const name of 'abc') await Promise.all([rack.fleet(name), sleep(3_000)])
+      await sleep(32_000)
+    }
+    await startInTurn()
+    await rack.node('a').map('carts').setMany(ENTRIES, { level: 'all' })
+    const restoreRecords = rack.snapshot('c', { hasPlace: false })
+    rack.crash('abc')
+    for (const name of 'abc') rack.wipe(name)
+    await startInTurn()
+    for (let second = 0; second < 10; second++)
+      await Promise.all([rack.node('a').map('noise').set('noise', second), sleep(1_000)])
+    rack.crash('c')
+    restoreRecords()
+    await expect(rack.fleet('c')).rejects.toThrow('are those of another cluster')
+    await sleep(10_000)
+    expect([await keysIn(rack.node('a'), 'carts'), rack.has('c', 'replica')]).toEqual([[], true])
+  }))
+
 test('an older copy of the only holder, which a joining replica detects: no key looks absent', () =>
   inRack({ leaseMsMax: 5_000 }, async (rack) => {
     const maps = () => [rack.node('a').map('carts', { n: 1 }), rack.node('a').map('seats', { mode: 'cp', n: 1 })]
