@@ -140,4 +140,12 @@ export const KEPT_MUTANTS: readonly Mutant[] = [
     breaks: 'an update that was preempted counts once',
     tests: AGREED,
   },
+  {
+    name: 'other-fleet-is-former-data',
+    file: 'core/offers/earlier-data.ts',
+    before: '!isOtherFleet(fleetCreatedAt, membership.layout.fleet)',
+    after: 'true',
+    breaks: 'the records of another fleet are not merged, whatever the folder has noted',
+    tests: ['unit/core/offers/earlier-data.test.ts'],
+  },
 ]
