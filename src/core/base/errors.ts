@@ -227,7 +227,7 @@ export function restated(error: QuorateError, changes: Partial<QuorateError>): Q
  */
 export function afterProgress(error: unknown, note = ''): unknown {
   if (!(error instanceof QuorateError) || error.outcome !== 'none') return error
-  return restated(error, { message: error.message + note, outcome: 'unknown' })
+  return restated(error, { message: error.message.replace('; nothing was sent', '') + note, outcome: 'unknown' })
 }
 
 /**

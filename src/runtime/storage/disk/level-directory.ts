@@ -271,7 +271,8 @@ async function identify(database: Database, options: DirectoryOptions): Promise<
   if (meta.clusterId !== clusterId || meta.replicaId !== replicaId) {
     throw refuse(
       `The data directory ${directory} belongs to replica "${meta.replicaId}" of cluster "${meta.clusterId}", ` +
-        `not to "${replicaId}" of "${clusterId}". Name this replica's own directory, or an empty one.`,
+        `not to "${replicaId}" of "${clusterId}". It can also come from another cluster of that name. ` +
+        "Use this replica's own directory, or an empty one.",
     )
   }
   return { ...meta, format: FORMAT }

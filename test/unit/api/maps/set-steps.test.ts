@@ -23,3 +23,12 @@ test('a later step that fails without an effect: the set is in doubt, since its 
   const error = new QuorateError('QUORATE_UNAVAILABLE', 'too few replicas', { outcome: 'none' })
   expect(besideOthers(error)).toMatchObject({ code: 'QUORATE_UNAVAILABLE', outcome: 'unknown' })
 })
+
+test('a later step that has sent nothing: the error of the write does not say so', () => {
+  const error = new QuorateError('QUORATE_UNAVAILABLE', 'too few replicas; nothing was sent (needs 2 of 2, has 1)')
+  expect(besideOthers(error)).toMatchObject({
+    message: expect.stringMatching(/^too few replicas \(needs 2 of 2, has 1\); the write may be stored/) as string,
+    outcome: 'unknown',
+    retry: 'safe',
+  })
+})
