@@ -43,6 +43,23 @@ test('machines that stop 40 s apart: the last takes no write alone, and any two 
     expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
   }))
 
+test('two of three stop, and their successor crashes as it copies: the last takes no write alone', () =>
+  inRack({}, async (rack) => {
+    const settings = now()
+    await filled(rack, 'abc', settings)
+    const stopping = Promise.all([rack.stop('b'), rack.stop('c')])
+    await sleep(1_000)
+    rack.fleet('d', settings).catch(() => {})
+    while (rack.node('a').membership.layout.target.length !== 2) await sleep(1)
+    rack.crash('d')
+    await stopping
+    await sleep(30_000)
+    await expect(rack.node('a').map('carts').set('late', 1)).rejects.toMatchObject({ code: 'QUORATE_UNAVAILABLE' })
+    await rack.fleet('bc', settings)
+    await sleep(15_000)
+    expect([holdersAt(rack, 'a'), await keysIn(rack.node('a'), 'carts')]).toEqual([3, KEYS])
+  }))
+
 test('a service with a minimum of one: begins alone, grows to three, and serves alone again', () =>
   inRack({}, async (rack) => {
     const settings = { ...now(), minProcesses: 1 }
