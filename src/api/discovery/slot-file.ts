@@ -51,6 +51,13 @@ export function replicaDirectory(dataDir: string): string {
   return path.join(dataDir, 'replica')
 }
 
+/** The notes after a snapshot of this incarnation was put back. It may have taken further writes, which the cluster has never had. */
+function withRunAgain(notes: readonly Former[], incarnation: number): readonly Former[] {
+  return notes.map((one) =>
+    one.incarnation === incarnation ? { ...one, isHandedOver: false, mayHaveForked: true } : one,
+  )
+}
+
 export class SlotFolder {
   readonly #dataDir: string
   readonly #cluster: string
@@ -132,6 +139,7 @@ export class SlotFolder {
    */
   async noteOlderCopy(copy: OlderCopy): Promise<void> {
     this.#olderCopies = [...this.#olderCopies.filter(({ incarnation }) => incarnation !== copy.incarnation), copy]
+    if (!copy.isMerged) this.#former &&= withRunAgain(this.#former, copy.incarnation)
     if (this.#slot !== undefined) await this.write(this.#slot)
   }
 
@@ -177,7 +185,7 @@ export class SlotFolder {
     return { own, incarnation: storage.identity.incarnation }
   }
 
-  /** What this folder has noted of its earlier data in the cluster with this bootstrap number. */
+  /** What this folder has noted of its earlier data in the cluster with this bootstrap number. The first note counts. */
   formerOf({
     incarnation,
     bootstrapNumber,
@@ -198,18 +206,14 @@ export class SlotFolder {
     const { writes } = folderOf(slot, isSynced)
     const earlier = this.#disk.setAsideFrom(this.#replica).length > 0 ? (this.#former ?? []) : []
     const noted = { founding, chosenIn, mayHaveForked: true }
-    // The first entry of an incarnation counts. A merged copy that was put back once more can have taken further writes.
-    const added: Former[] = [
-      ...this.#olderCopies.map(({ incarnation, isMerged }) => ({
-        ...noted,
-        incarnation,
-        isHandedOver: isMerged && incarnation !== present,
-      })),
+    const olderCopies: Former[] = [
+      ...this.#olderCopies.map(({ incarnation, isMerged }) => ({ ...noted, incarnation, isHandedOver: isMerged })),
       ...(self?.past ?? []).map((incarnation) => ({ ...noted, incarnation, isHandedOver: false })),
     ]
+    const former = withRunAgain(writes === 'local' ? earlier : [...earlier, ...olderCopies], present)
     const mayHaveForked = slot.hasServedAlone === true
-    if (hasRecords) added.push({ ...noted, incarnation: present, isHandedOver: writes === 'shared', mayHaveForked })
-    this.#former = writes === 'local' ? earlier : [...earlier, ...added]
+    const last = { ...noted, incarnation: present, isHandedOver: writes === 'shared', mayHaveForked }
+    this.#former = hasRecords && writes !== 'local' ? [...former, last] : former
     this.#olderCopies = []
     await this.write(givenUpSlot(slot))
     if (!hasRecords) await this.#disk.erase(this.#replica)

@@ -282,6 +282,33 @@ test.for(['stops', 'crashes'] as const)(
     }),
 )
 
+test('a merged snapshot that is put back in a later place of its folder, and takes writes there: they are not erased', () =>
+  inRack(SHORT_GRACE, async (rack) => {
+    await settledFleet(rack, 'abc')
+    const carts = rack.node('a').map('carts')
+    await carts.set('noise', 0, { level: 'all' })
+    const restoreRecords = rack.snapshot('c', { hasPlace: false })
+    for (let second = 0; second < 3; second++) await Promise.all([carts.set('noise', second), sleep(1_000)])
+    rack.crash('c')
+    restoreRecords()
+    for (const name of 'cd') await Promise.all([rack.fleet(name), sleep(15_000)])
+    await rack.stop('c')
+    await sleep(20_000)
+    await rack.fleet('c')
+    expect(rack.has('c', ASIDE)).toBe(true)
+    rack.crash('c')
+    restoreRecords()
+    rack.cutOff('c')
+    await rack.fleet('c')
+    await rack.node('c').map('carts').setMany(ENTRIES, { level: 'one' })
+    await carts.delete('noise')
+    await sleep(30_000)
+    rack.heal()
+    await sleep(30_000)
+    await rack.node('a').mergeSetAside()
+    expect(await keysIn(rack.node('a'), 'carts')).toEqual(expect.arrayContaining(KEYS))
+  }))
+
 test("the records of another fleet in a member's folder: its start fails, and no key of theirs arrives", () =>
   inRack({}, async (rack) => {
     const startInTurn = async (): Promise<void> => {
