@@ -182,7 +182,7 @@ export class HttpRequests {
       checkRequest(request, isOpen ? hostNames : undefined)
       const address = parseAddress(request.url ?? '/')
       if (typeof sender === 'object' || address.parts[0] === 'watch') this.#access.follow(response)
-      if (typeof sender === 'object') await this.#access.check(sender, request.method ?? 'GET', address)
+      if (typeof sender === 'object') await this.#access.check(sender, request.method ?? 'GET', address, this.#limits)
       if (response.destroyed) return undefined
       return await this.#route({ request, response, address })
     } catch (error) {

@@ -10,6 +10,7 @@ import { isOwnError } from './call-errors.ts'
 import { checkText, type KeyLimits } from './key-text.ts'
 import { checkSignal, onAbort } from '../../runtime/system/abort-signals.ts'
 import { clearTimeout, performance, setTimeout } from '../../runtime/system/timers.ts'
+import { REGISTRATION_LAG_MS, type OpeningDeadline } from './opening-deadline.ts'
 
 /** What every call takes. */
 export interface CallOptions {
@@ -162,33 +163,38 @@ export const SCAN_FIELDS: readonly string[] = [
   'limit',
 ]
 
-/** The opening of a keyspace, for one call: it goes on for others when this one stops waiting. */
-export function within<T>(opening: Promise<T>, { signal, timeoutMs }: CallOptions): Promise<T> {
-  return waitFor(opening, { signal, timeoutMs, tooLate: OPENS_TOO_LATE })
-}
-
 /** The default timeouts of a call: that of its handle, and that of the store. */
 export interface DefaultTimeouts {
   readonly handleMs: number
   readonly storeMs: number
+  /** @internal Shared by the handles of the keyspace. */
+  readonly opening?: OpeningDeadline | undefined
 }
 
-/** A registration that runs out of time ends within this, and its error says more than that of the call. */
-const REGISTRATION_LAG_MS = 20
-
 /**
- * Waits for the opening of a keyspace, and gives `run` the time that the call has left. A registration takes more round trips than
- * the calls for which a handle's short timeout is meant, so a call without a `timeoutMs` has at least the store's for both.
+ * The opening of a keyspace, for one call: it goes on for others when this one stops waiting. A registration takes more round trips
+ * than the calls for which a handle's short timeout is meant, so a call without a `timeoutMs` has at least the store's.
  */
+export function within<T>(
+  opening: Promise<T>,
+  { signal, timeoutMs }: CallOptions,
+  timeouts: DefaultTimeouts,
+): Promise<T> {
+  if (timeoutMs !== undefined) timeouts.opening?.extend(timeoutMs)
+  const waitMs = timeoutMs ?? Math.max(timeouts.handleMs, timeouts.storeMs) + REGISTRATION_LAG_MS
+  return waitFor(opening, { signal, timeoutMs: waitMs, tooLate: OPENS_TOO_LATE })
+}
+
+/** Waits for the opening of a keyspace, and gives `run` the time that the call has left. */
 export function afterOpening<Opened, Out>(
   opening: Promise<Opened>,
-  { signal, timeoutMs }: CallOptions,
-  { handleMs, storeMs }: DefaultTimeouts,
+  options: CallOptions,
+  timeouts: DefaultTimeouts,
   run: (opened: Opened, leftMs: number) => Promise<Out>,
 ): Promise<Out> {
-  const totalMs = timeoutMs ?? Math.max(handleMs, storeMs)
-  const endsAtMs = performance.now() + totalMs
-  return within(opening, { signal, timeoutMs: timeoutMs ?? totalMs + REGISTRATION_LAG_MS }).then((opened) =>
+  const [{ timeoutMs }, { handleMs, storeMs }] = [options, timeouts]
+  const endsAtMs = performance.now() + (timeoutMs ?? Math.max(handleMs, storeMs))
+  return within(opening, options, timeouts).then((opened) =>
     run(opened, Math.min(timeoutMs ?? handleMs, Math.max(1, Math.ceil(endsAtMs - performance.now())))),
   )
 }

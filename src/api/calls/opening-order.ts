@@ -21,6 +21,8 @@ export interface WrittenKeys {
   readonly keys: readonly string[]
 }
 
+type Limits = CallOptions & { readonly timeouts: DefaultTimeouts }
+
 /** The place of one write. It keeps that place until those ahead have left, even if the write has failed. */
 interface QueuedWrite extends WrittenKeys {
   /** Whether the function of an update of one of its keys was running at the call. */
@@ -60,11 +62,16 @@ export class OpeningOrder implements DeferredWrites {
   }
 
   /** Queues a write that waits for this opening by itself. */
-  track(written: WrittenKeys, opening: Promise<unknown>, timeouts: DefaultTimeouts, outcome: Promise<unknown>): void {
+  track(
+    written: WrittenKeys,
+    opening: Promise<unknown>,
+    { timeoutMs, timeouts }: Limits,
+    outcome: Promise<unknown>,
+  ): void {
     const queued = this.#take(written)
     const end = (): void => this.#end(queued)
     // The write waits in the same way, so it goes on just before this.
-    afterOpening(opening, {}, timeouts, async () => end()).catch(end)
+    afterOpening(opening, { timeoutMs }, timeouts, async () => end()).catch(end)
     outcome.catch(end)
   }
 
@@ -72,7 +79,7 @@ export class OpeningOrder implements DeferredWrites {
   inTurn<Opened, Out>(
     written: WrittenKeys,
     opening: Opened | Promise<Opened>,
-    limits: CallOptions & { readonly timeouts: DefaultTimeouts },
+    limits: Limits,
     run: (opened: Opened, leftMs: number) => Promise<Out>,
   ): Promise<Out> {
     const { signal, timeouts, timeoutMs = timeouts.handleMs } = limits

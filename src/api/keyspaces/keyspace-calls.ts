@@ -67,12 +67,18 @@ export interface Finder {
 
 /** For a read: resolves to a receipt if the keyspace does not exist. There is no promise if the read can go ahead. */
 export function absenceOf(
-  { finder, opened, name, session }: Pick<KeyspaceConfig, 'finder' | 'opened' | 'name' | 'session'>,
+  {
+    finder,
+    opened,
+    name,
+    session,
+    timeouts,
+  }: Pick<KeyspaceConfig, 'finder' | 'opened' | 'name' | 'session' | 'timeouts'>,
   options: GetOptions,
 ): Promise<Receipt | undefined> | undefined {
   if (finder === undefined || opened() !== undefined) return undefined
   const looking = { level: levelIn(options), maxStaleMs: options.maxStaleMs }
-  return within(finder.absence(lookingOf(session, name, looking)), options)
+  return within(finder.absence(lookingOf(session, name, looking)), options, timeouts)
 }
 
 /** A session takes no earlier answer, and no weak one if it has seen keys of the keyspace. */

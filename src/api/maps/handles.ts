@@ -39,7 +39,13 @@ import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import { Keyspace } from '../../core/requests/keyspace.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import type { CallGate } from '../../runtime/calls/call-gate.ts'
-import { checkBound, checked, type ApHandleOptions, type CallDefaults } from '../calls/call-options.ts'
+import {
+  checkBound,
+  checked,
+  type ApHandleOptions,
+  type CallDefaults,
+  type DefaultTimeouts,
+} from '../calls/call-options.ts'
 import { handleLevelsOf, inApMap, OWN_QUORUMS, type HandleLevels } from '../calls/handle-levels.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
 import { ApKeyspace } from '../keyspaces/ap-keyspace.ts'
@@ -47,6 +53,7 @@ import { claim, mayClaim } from '../keyspaces/first-owner.ts'
 import { findMismatch } from '../../core/registry/mismatch.ts'
 import { CpKeyspace, type CpKeyspaceConfig } from '../keyspaces/cp-keyspace.ts'
 import type { KeyspaceConfig } from '../keyspaces/keyspace-calls.ts'
+import { OpeningDeadline } from '../calls/opening-deadline.ts'
 import { OpeningOrder } from '../calls/opening-order.ts'
 import { WriteOrder } from '../calls/write-order.ts'
 import { Feeds } from '../keyspaces/watch-feed.ts'
@@ -112,6 +119,7 @@ interface Openings {
   readonly byOptions: Map<string, Opening>
   latest: Opening | undefined
   readonly repeats: RepeatOrder
+  readonly deadline: OpeningDeadline
 }
 
 /** Makes the handles of one name and one set of options. Only `resolve` differs between them. */
@@ -165,6 +173,7 @@ export class KeyspaceHandles {
       isOpen: (request) => this.#openingOf(request).opened !== undefined,
       isOpening: (request) => this.#openingOf(request).opening !== undefined,
       open: (request, found) => this.#open(request, this.#openingOf(request), found),
+      timeoutsOf: (request) => this.#timeoutsOf(request),
       mayClaim: async (request, present) => {
         const offer = this.#offerOf(request)
         const { coordinator, gate, limits, membership } = parts
@@ -233,10 +242,11 @@ export class KeyspaceHandles {
       this.warnOnce(name, `the option ${option} of map ${name} has no effect, since the map has ${registered}`)
   }
 
-  /** Looks a name up in the registry. Registers nothing. */
-  registered(name: string): Promise<KeyspaceDefinition | undefined> {
+  /** Looks a name up in the registry, for as long as the store's timeout or the caller's allows. Registers nothing. */
+  registered(name: string, callMs = 0): Promise<KeyspaceDefinition | undefined> {
     checked(() => checkName(name))
-    return this.#register({ name, named: {}, local: NO_LOCAL_OPTIONS }, undefined).then(({ definition }) => definition)
+    const timeoutMs = Math.max(callMs, this.#parts.limits.timeoutMs)
+    return this.#ask({ timeoutMs, name, definition: undefined, named: {} }).then(({ definition }) => definition)
   }
 
   keyspace<V>(
@@ -294,8 +304,8 @@ export class KeyspaceHandles {
     return keyspace === undefined || !this.#parts.coordinator.hasDropped(keyspace)
   }
 
-  async adopt<V>(name: string): Promise<ApKeyspace<V> | CpKeyspace<V> | undefined> {
-    const definition = await this.registered(name)
+  async adopt<V>(name: string, callMs?: number): Promise<ApKeyspace<V> | CpKeyspace<V> | undefined> {
+    const definition = await this.registered(name, callMs)
     if (definition?.mode !== 'cp')
       return definition && (this.#apMaker(withoutOptions(name, 'ap')).make(undefined) as ApKeyspace<V>)
     return new CpKeyspace<V>(this.configFor(definition))
@@ -369,17 +379,16 @@ export class KeyspaceHandles {
       successor: () => this.#mapMakerOf(name, options).backend as SharedBackend<unknown>,
     })
     const { limits, gate } = this.#parts
-    const { timeoutMs: storeMs, valueBytesMax } = limits
-    const [turns, timeoutMs] = [this.#turns, request.local.timeoutMs ?? storeMs]
+    const [turns, timeouts] = [this.#turns, this.#timeoutsOf(request)]
     const { repeats } = this.#openingsOf(name)
-    const copier: Copier = (value) => copyOfValue(value, valueBytesMax)
+    const copier: Copier = (value) => copyOfValue(value, limits.valueBytesMax)
     const make: Maker['make'] = (resolve) => {
       const binding = new MapBinding(backend, repeats, resolve)
       const copierUntilOpen = (): Copier | undefined => (binding.isOpen && turns.isIdle(name) ? undefined : copier)
       const reader = (looking: Looking): unknown => binding.reader(looking)
       const settings = {
         limits,
-        storeMs,
+        timeouts,
         level,
         maxStaleMs,
         copierUntilOpen,
@@ -389,7 +398,7 @@ export class KeyspaceHandles {
         copier,
         gate,
       }
-      return new ReplicatedMap(name, () => binding.backend(), timeoutMs, settings)
+      return new ReplicatedMap(name, () => binding.backend(), timeouts.handleMs, settings)
     }
     return { isCurrent: () => backend.isCurrent(), make, backend, unheld: request }
   }
@@ -540,13 +549,18 @@ export class KeyspaceHandles {
       expiredUpToMs: () => coordinator.peers.clockOffsets.expiredUpToMs(gate.now),
       feeds: this.#feeds,
       order: () => this.#orderOf(request.name),
-      timeouts: { handleMs: request.local.timeoutMs ?? limits.timeoutMs, storeMs: limits.timeoutMs },
+      timeouts: this.#timeoutsOf(request),
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined
         : (opening.finder ??= new KeyspaceFinder((absentAt) => this.#lookUp(request, opening, absentAt))),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, gate.system.monotonicMs()),
     }
+  }
+
+  #timeoutsOf({ name, local }: Request): DefaultTimeouts {
+    const storeMs = this.#parts.limits.timeoutMs
+    return { handleMs: local.timeoutMs ?? storeMs, storeMs, opening: this.#openingsOf(name).deadline }
   }
 
   #orderOf(name: string): WriteOrder {
@@ -580,8 +594,15 @@ export class KeyspaceHandles {
 
   #openingsOf(name: string): Openings {
     let openings = this.#openings.get(name)
-    if (openings === undefined)
-      this.#openings.set(name, (openings = { byOptions: new Map(), latest: undefined, repeats: new RepeatOrder() }))
+    if (openings === undefined) {
+      openings = {
+        byOptions: new Map(),
+        latest: undefined,
+        repeats: new RepeatOrder(),
+        deadline: new OpeningDeadline(),
+      }
+      this.#openings.set(name, openings)
+    }
     return openings
   }
 
@@ -679,14 +700,18 @@ export class KeyspaceHandles {
   }
 
   #register(
-    { name, named, local }: Pick<Request, 'name' | 'named' | 'local'>,
+    request: Request,
     definition: KeyspaceDefinition | undefined,
     absentAt?: OpenCall['absentAt'],
   ): Promise<OpenResult> {
-    const tag = new PassThrough<OpenResult>()
+    const { name, named, local } = request
+    const ask = (timeoutMs: number): Promise<OpenResult> => this.#ask({ timeoutMs, name, definition, named, absentAt })
     // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
-    const timeoutMs = Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs)
-    return start(this.#parts.gate, { kind: 'open', tag, timeoutMs, name, definition, named, absentAt }, undefined)
+    return this.#openingsOf(name).deadline.run(ask, Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs))
+  }
+
+  #ask(call: Omit<OpenCall, 'kind' | 'tag'>): Promise<OpenResult> {
+    return start(this.#parts.gate, { ...call, kind: 'open', tag: new PassThrough<OpenResult>() }, undefined)
   }
 }
 

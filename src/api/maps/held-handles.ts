@@ -21,6 +21,7 @@ import { onEachCall } from '../calls/call-errors.ts'
 import { hasLevel, OWN_QUORUMS } from '../calls/handle-levels.ts'
 import type { Levels } from '../../core/model/quorum/level.ts'
 import type { Misfit } from '../status/store-monitor.ts'
+import type { DefaultTimeouts } from '../calls/call-options.ts'
 
 interface Named {
   readonly name: string
@@ -38,6 +39,7 @@ export interface HeldHandlesHost<Request> {
   isOpen(request: Request): boolean
   isOpening(request: Request): boolean
   open(request: Request, found?: KeyspaceDefinition): Promise<unknown>
+  timeoutsOf(request: Request): DefaultTimeouts
   warnOnce(name: string, warning: string): void
   mayClaim(request: Request, unclaimed: KeyspaceDefinition): Promise<boolean>
   registered(name: string): Promise<KeyspaceDefinition | undefined>
@@ -106,9 +108,10 @@ export class HeldHandles<Request extends Named> {
   }
 
   /** Creates a keyspace with the options that the program has named, if it has a handle that names some. */
-  async create(name: string): Promise<void> {
+  async create(name: string, callMs?: number): Promise<void> {
     const held = [...(this.#byName.get(name)?.values() ?? [])].find(({ namesOptions }) => namesOptions)
     if (held === undefined) return
+    if (callMs !== undefined) this.#host.timeoutsOf(held.request).opening?.extend(callMs)
     try {
       await this.#host.open(held.request)
     } catch (error) {

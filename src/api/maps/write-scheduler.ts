@@ -134,7 +134,7 @@ export class WriteScheduler<V> implements SetOrder {
   }
 
   async #openAndSet(write: MapWrite, value: Uint8Array | null): Promise<Receipt> {
-    await within(this.#config.open(), write.left)
+    await within(this.#config.open(), write.left, this.#config.timeouts)
     return this.#runOrDefer(write, value)
   }
 

@@ -186,8 +186,8 @@ export abstract class Store {
    * @internal A request from outside calls this before it would create a keyspace. With other options than those of the
    * program's handle, that keyspace would fail all calls of the program, and keep its processes from starting.
    */
-  createAsHeld(name: string): Promise<void> {
-    return this.#handles.held.create(name)
+  createAsHeld(name: string, callMs?: number): Promise<void> {
+    return this.#handles.held.create(name, callMs)
   }
 
   /** @internal Opens keyspaces for requests from outside. Whatever they ask for, the process stays as ready as it is. */
@@ -207,6 +207,11 @@ export abstract class Store {
     return this.#handles.adopt(name)
   }
 
+  /** @internal As `adopt`, as the first step of a call with this timeout. */
+  adoptFor(name: string, callMs: number | undefined): Promise<ApKeyspace | CpKeyspace | undefined> {
+    return this.#handles.adopt(name, callMs)
+  }
+
   /** @internal Opens a keyspace with records of this kind, for a backup or restore. Registers these options if the cluster has none. */
   handle(definition: KeyspaceDefinition): KeyspaceConfig {
     return this.#handles.configFor(definition)
@@ -216,8 +221,13 @@ export abstract class Store {
    * Returns the registered options of a keyspace, or `undefined` if there is no such keyspace. The call never creates
    * the keyspace.
    */
-  async registered(name: string): Promise<KeyspaceDefinition | undefined> {
-    const definition = await this.#handles.registered(name)
+  registered(name: string): Promise<KeyspaceDefinition | undefined> {
+    return this.registeredFor(name, undefined)
+  }
+
+  /** @internal As `registered`, as the first step of a call with this timeout. */
+  async registeredFor(name: string, callMs: number | undefined): Promise<KeyspaceDefinition | undefined> {
+    const definition = await this.#handles.registered(name, callMs)
     return definition && this.#inEffect(definition)
   }
 
@@ -317,7 +327,7 @@ export abstract class Store {
     })
     this.reports.checkRights(what, name)
     if (name === undefined) return options
-    const keyspace = await this.#handles.registered(name)
+    const keyspace = await this.#handles.registered(name, options.timeoutMs)
     if (keyspace === undefined) throw invalid(`there is no keyspace ${name}`)
     return { ...options, keyspace }
   }
@@ -376,7 +386,7 @@ export abstract class Store {
   ): Promise<AlteredKeyspace> {
     const how = checked(() => optionsOf(given, CALL_FIELDS, 'an alteration'))
     const { coordinator, gate, limits, membership, changes } = this.#parts
-    const present = await this.#handles.registered(name)
+    const present = await this.#handles.registered(name, how.timeoutMs)
     if (present === undefined) {
       throw invalid(`keyspace ${name} is not registered: it gets its options when it is first used`)
     }

@@ -42,11 +42,16 @@ export function changeTyped(
  * Opens the keyspace for a change: as registered, or a new one if the caller names its type. Rejects with
  * `QUORATE_KEYSPACE_MISMATCH` if it has another type or none.
  */
-export async function typedFor(store: Store, name: string, type: Datatype | undefined): Promise<AnyTyped | undefined> {
-  const definition = await store.registered(name)
+export async function typedFor(
+  store: Store,
+  name: string,
+  type: Datatype | undefined,
+  callMs?: number,
+): Promise<AnyTyped | undefined> {
+  const definition = await store.registeredFor(name, callMs)
   const known = definition && store.typedAs(definition)
   if (known !== undefined && (type === undefined || type === known.type)) return known
-  if (type !== undefined && definition === undefined) await store.createAsHeld(name)
+  if (type !== undefined && definition === undefined) await store.createAsHeld(name, callMs)
   if (type !== undefined) return store.forRequests.map(name, { type } as { readonly type: 'counter' })
   if (definition === undefined) return undefined
   const message = `the values of keyspace ${name} have no type: write them whole`

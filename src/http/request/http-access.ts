@@ -11,6 +11,8 @@ import type { ClientTable, KnownClient } from '../../runtime/access/client-table
 import { whyForbidden, type Caller } from '../../runtime/access/granted-rights.ts'
 import type { Store } from '../../api/node/store.ts'
 import { parseAddress, type RequestAddress } from './address.ts'
+import type { HttpLimits } from './http-limits.ts'
+import { timeoutIn } from './kv-request.ts'
 import { knowsSecret, sentIn } from './secret-guard.ts'
 import type { Node } from '../../api/node/node.ts'
 import { usedOf, type Secret } from '../../runtime/transport/key-id.ts'
@@ -136,7 +138,7 @@ export class HttpAccess {
   }
 
   /** Throws `QUORATE_FORBIDDEN` if the client may not make this request. */
-  async check(client: KnownClient, method: string, address: RequestAddress): Promise<void> {
+  async check(client: KnownClient, method: string, address: RequestAddress, limits: HttpLimits): Promise<void> {
     const { rights } = client
     const { path, parts } = address
     const lacks = lackOf(client, method, address)
@@ -145,7 +147,7 @@ export class HttpAccess {
     const [, keyspace = ''] = parts
     const lacksAll = rights.in(keyspace).toRegister()
     if (lacksAll === undefined || this.#registered.has(keyspace)) return
-    if ((await this.#store.registered(keyspace)) === undefined) {
+    if ((await this.#store.registeredFor(keyspace, timeoutIn(address.query, limits))) === undefined) {
       throw forbidden(client, `${keyspace} is not registered yet, and ${method} ${path} would do so`, lacksAll)
     }
     this.#registered.add(keyspace)

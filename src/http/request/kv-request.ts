@@ -36,11 +36,11 @@ const ENTRIES_MAX = 1_000
 export function callOptionsOf(
   { query, signal }: KvRequest,
   known: readonly string[],
-  { timeoutMsMax }: Pick<HttpLimits, 'timeoutMsMax'>,
+  limits: Pick<HttpLimits, 'timeoutMsMax'>,
 ): CallOptions & { readonly level?: Level; readonly maxStaleMs?: number } {
   checkQuery(query, known)
   const level = query.get('level')
-  const timeoutMs = numberIn(query, 'timeoutMs', { min: 1, max: timeoutMsMax })
+  const timeoutMs = timeoutIn(query, limits)
   const maxStaleMs = numberIn(query, 'maxStaleMs', { min: 0, max: Number.MAX_SAFE_INTEGER })
   return {
     signal,
@@ -48,6 +48,13 @@ export function callOptionsOf(
     ...(level !== undefined && { level: levelOf(level) }),
     ...(timeoutMs !== undefined && { timeoutMs }),
   }
+}
+
+export function timeoutIn(
+  query: ReadonlyMap<string, string>,
+  { timeoutMsMax }: Pick<HttpLimits, 'timeoutMsMax'>,
+): number | undefined {
+  return numberIn(query, 'timeoutMs', { min: 1, max: timeoutMsMax })
 }
 
 /** The time to live of a write. */

@@ -28,6 +28,7 @@ import {
   OPERATION_HEADER,
   rangeOf,
   SCAN_QUERY,
+  timeoutIn,
   ttlIn,
   type KeyRequest,
   type KvRequest,
@@ -51,7 +52,7 @@ export class KvRoutes {
   }
 
   async get(request: KeyRequest): Promise<Answer> {
-    const keyspace = await this.#existing(request.keyspace)
+    const keyspace = await this.#existing(request)
     if (keyspace?.mode === 'cp') return getRegister(keyspace, this.#bounded(request))
     const options = this.#callOptions(request, GET_QUERY)
     if (keyspace === undefined) return noSuchKeyspace()
@@ -61,8 +62,9 @@ export class KvRoutes {
   async put(request: KeyRequest): Promise<Answer> {
     const { keyspace: name } = request
     const mode = modeOf(request)
-    if ((await this.#existing(name)) === undefined) await this.#store.createAsHeld(name)
-    const keyspace = await this.#existing(name)
+    if ((await this.#existing(request)) === undefined)
+      await this.#store.createAsHeld(name, timeoutIn(request.query, this.#limits))
+    const keyspace = await this.#existing(request)
     if (keyspace?.mode === 'cp') return putRegister(keyspace, this.#bounded(request))
     if (mode === 'cp') {
       const registers = this.#store.forRequests.keyspace(name, { mode: 'cp' })
@@ -74,7 +76,7 @@ export class KvRoutes {
   }
 
   async delete(request: KeyRequest): Promise<Answer> {
-    const keyspace = await this.#existing(request.keyspace)
+    const keyspace = await this.#existing(request)
     if (keyspace?.mode === 'cp') return deleteRegister(keyspace, this.#bounded(request))
     const options = this.#putOptions(request)
     if (keyspace === undefined) return noSuchKeyspace()
@@ -85,7 +87,7 @@ export class KvRoutes {
   async scan(request: KvRequest): Promise<Answer> {
     const { limit, ...from } = rangeOf(request)
     const range = { ...from, limit: limit + 1 }
-    const keyspace = await this.#existing(request.keyspace)
+    const keyspace = await this.#existing(request)
     if (keyspace?.mode === 'cp') return this.#page(scanRegisters(keyspace, this.#bounded(request), range), limit)
     const options = this.#callOptions(request, SCAN_QUERY)
     if (keyspace === undefined) return noSuchKeyspace()
@@ -103,10 +105,10 @@ export class KvRoutes {
     return putAnswer(put)
   }
 
-  async #existing(name: string): Promise<ApKeyspace | CpKeyspace | undefined> {
+  async #existing({ keyspace: name, query }: KvRequest): Promise<ApKeyspace | CpKeyspace | undefined> {
     const known = this.#registered.get(name)
     if (known !== undefined) return known
-    const keyspace = await this.#store.adopt(name)
+    const keyspace = await this.#store.adoptFor(name, timeoutIn(query, this.#limits))
     if (keyspace !== undefined) this.#registered.set(name, keyspace)
     return keyspace
   }

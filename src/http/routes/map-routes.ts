@@ -25,6 +25,7 @@ import {
   OPERATION_HEADER,
   rangeOf,
   SCAN_QUERY,
+  timeoutIn,
   ttlIn,
   type KeyRequest,
   type KvRequest,
@@ -53,7 +54,7 @@ export class MapRoutes {
 
   async get(request: KeyRequest): Promise<Answer> {
     const options = callOptionsOf(request, GET_QUERY, this.#limits)
-    const map = await this.#existing(request.keyspace)
+    const map = await this.#existing(request)
     const value =
       map instanceof TypedKeyspace ? await valueIn(map, request.key, options) : await map?.get(request.key, options)
     if (value !== undefined) return valueAnswer(200, value)
@@ -65,10 +66,10 @@ export class MapRoutes {
     const isCp = modeOf(request) === 'cp'
     const options = this.#setOptions(request)
     const value = await request.body()
-    if ((await this.#existing(name)) === undefined) await this.#store.createAsHeld(name)
+    if ((await this.#existing(request)) === undefined) await this.#store.createAsHeld(name, options.timeoutMs)
     const map = isCp
       ? (this.#registers.get(name) ?? this.#store.forRequests.map(name, { mode: 'cp' }))
-      : ((await this.#existing(name)) ?? this.#store.forRequests.map(name))
+      : ((await this.#existing(request)) ?? this.#store.forRequests.map(name))
     if (map instanceof TypedKeyspace) {
       throw invalid(
         `the values of ${name} have the type ${map.type}: change them with POST and {"add":…} or {"remove":…}`,
@@ -87,7 +88,7 @@ export class MapRoutes {
     const operation = headers[OPERATION_HEADER]
     const type = datatypeOf(query.get('type'))
     const change = changeIn(await request.body())
-    const map = await typedFor(this.#store, name, type)
+    const map = await typedFor(this.#store, name, type, options.timeoutMs)
     if (map === undefined) return jsonAnswer(404, { reason: 'no-such-map', message: 'name its type: ?type=counter' })
     const identity = operation === undefined ? {} : { operation: String(operation) }
     const receipt = await changeTyped(map, { ...change, key }, { ...options, ...identity })
@@ -96,7 +97,7 @@ export class MapRoutes {
 
   async delete(request: KeyRequest): Promise<Answer> {
     const options = this.#setOptions(request)
-    const map = await this.#existing(request.keyspace)
+    const map = await this.#existing(request)
     if (map === undefined) return jsonAnswer(404, { reason: 'no-such-map' })
     return jsonAnswer(200, {
       receipt: await map.delete(request.key, { ...options, ...(await this.#retryOf(request)) }),
@@ -107,17 +108,17 @@ export class MapRoutes {
   async scan(request: KvRequest): Promise<Answer> {
     const options = callOptionsOf(request, SCAN_QUERY, this.#limits)
     const { limit, ...range } = rangeOf(request)
-    const map = await this.#existing(request.keyspace)
+    const map = await this.#existing(request)
     if (map === undefined) return jsonAnswer(404, { reason: 'no-such-map' })
     const all = { ...options, ...range, limit: limit + 1 }
     const entries = map instanceof TypedKeyspace ? walk(map.entries(all)) : map.walk(all)
     return pageAnswer(textsOf(entries), { limit, charsMax: this.#limits.answerBytesMax })
   }
 
-  async #existing(name: string): Promise<ReplicatedMap | AnyTyped | undefined> {
+  async #existing({ keyspace: name, query }: KvRequest): Promise<ReplicatedMap | AnyTyped | undefined> {
     const known = this.#registered.get(name)
     if (known !== undefined) return known
-    const definition = await this.#store.registered(name)
+    const definition = await this.#store.registeredFor(name, timeoutIn(query, this.#limits))
     if (definition === undefined) return undefined
     const map = this.#store.typedAs(definition) ?? this.#store.forRequests.map(name)
     this.#registered.set(name, map)
@@ -125,10 +126,10 @@ export class MapRoutes {
   }
 
   /** The writes of an AP map without a type are repeated as they are, so they ignore the header. */
-  async #retryOf({ headers, keyspace }: KeyRequest): Promise<RetryOptions> {
+  async #retryOf({ headers, keyspace, query }: KeyRequest): Promise<RetryOptions> {
     const operation = headers[OPERATION_HEADER]
     if (operation === undefined) return {}
-    const definition = await this.#store.registered(keyspace)
+    const definition = await this.#store.registeredFor(keyspace, timeoutIn(query, this.#limits))
     return definition?.mode === 'cp' || definition?.type !== undefined ? { operation: String(operation) } : {}
   }
 

@@ -165,7 +165,7 @@ test('a pod, a container and a machine: find each other, and are replaced and re
     body: '7',
     headers,
   })
-  expect(written.status).toBe(200)
+  expect(written.status, [await written.text(), pod.said(), container.said(), machine.said()].join('\n')).toBe(200)
   for (const { url } of [pod, container, machine]) {
     const [read, scrape] = [await fetch(`${url}/map/stock/apples`), await fetch(`${url}/metrics`)]
     expect([read.status, scrape.status, (await scrape.text()).includes('stock')]).toEqual([401, 200, false])

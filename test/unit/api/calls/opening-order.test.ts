@@ -29,7 +29,7 @@ test('a slow opening: holds the writes of its key for half of their timeout, and
   withTurns(async (turns, begin) => {
     const other = { ...K, keyspace: 'other' }
     const opening = sleep(1_000)
-    for (const written of [K, other]) turns.track(written, opening, timeouts, opening)
+    for (const written of [K, other]) turns.track(written, opening, { timeouts }, opening)
     const waits = [begin(K), begin(K, 200), begin({ ...K, keys: ['free'] }), begin(other)]
     expect(await Promise.all(waits)).toEqual([100, 100, 0, 1_000])
   }))
@@ -39,7 +39,7 @@ test('a write that fails while its handle opens: holds no later one', () =>
     turns.track(
       K,
       sleep(1_000),
-      timeouts,
+      { timeouts },
       sleep(50).then(() => Promise.reject(new Error('too late'))),
     )
     expect(await begin(K)).toBe(50)
@@ -48,7 +48,7 @@ test('a write that fails while its handle opens: holds no later one', () =>
 test('20,000 writes behind one opening: all begin in order', () =>
   withTurns(async (turns) => {
     const opening = sleep(1_000)
-    turns.track(K, opening, timeouts, opening)
+    turns.track(K, opening, { timeouts }, opening)
     let begun = 0
     const writes = Array.from({ length: 20_000 }, (_, at) => turns.inTurn(K, at, { timeouts }, async () => begun++))
     expect(begun).toBe(0)

@@ -1,0 +1,93 @@
+/** The first call through a handle opens its keyspace, and has its own `timeoutMs` for that. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { startHttp } from '../../../src/http/http-server.ts'
+import type { Store } from '../../../src/index.ts'
+import { ask } from '../../support/http.ts'
+import { inRack, type Rack } from '../../support/rack.ts'
+
+const PATIENT = { timeoutMs: 60_000 }
+
+/** Each round trip takes longer than the store's timeout. */
+function withSlowLinks(story: (store: Store, rack: Rack) => Promise<void>): Promise<void> {
+  return inRack({ timeoutMs: 400 }, async (rack) => {
+    await rack.named('abc')
+    await sleep(3_000)
+    rack.delay('bc', 'a', 600)
+    await story(rack.node('a'), rack)
+  })
+}
+
+const CALLS: Readonly<Record<string, (store: Store) => Promise<unknown>>> = {
+  get: (store) => store.map('m').get('k', PATIENT),
+  has: (store) => store.map('m').has('k', PATIENT),
+  set: (store) => store.map('m').set('k', 1, PATIENT),
+  setMany: (store) => store.map('m').setMany([['k', 1]], PATIENT),
+  scan: (store) => Array.fromAsync(store.map('m').keys(PATIENT)),
+  clear: (store) => store.map('m').clear(PATIENT),
+  'AP set': (store) => store.map('m', { mode: 'ap' }).set('k', 1, PATIENT),
+  'AP update': (store) => store.map('m', { mode: 'ap' }).update('k', () => 1, PATIENT),
+  'AP scan': (store) => Array.fromAsync(store.map('m', { mode: 'ap' }).keys(PATIENT)),
+  'CP get': (store) => store.map('m', { mode: 'cp' }).get('k', PATIENT),
+  'CP set': (store) => store.map('m', { mode: 'cp' }).set('k', 1, PATIENT),
+  'CP update': (store) => store.map('m', { mode: 'cp' }).update('k', () => 1, PATIENT),
+  transact: (store) => store.map('m', { mode: 'cp', leader: true }).transact(['k', 'l'], () => [1, 2], PATIENT),
+  lock: (store) => store.withLock('l', () => 1, PATIENT),
+  counter: (store) => store.map('m', { type: 'counter' }).add('k', 1, PATIENT),
+  'keyspace get': (store) => store.keyspace('m').get('k', PATIENT),
+  'keyspace put': (store) => store.keyspace('m').put('k', 1, PATIENT),
+  'keyspace update': (store) => store.keyspace('m', { mode: 'ap' }).update('k', () => 1, PATIENT),
+}
+
+test.for(Object.entries(CALLS))("%s with a longer timeout than the store's: outlasts a slow opening", ([, call]) =>
+  withSlowLinks(async (store) => {
+    const startedAtMs = performance.now()
+    await call(store)
+    expect(performance.now() - startedAtMs).toBeGreaterThan(400)
+  }),
+)
+
+test.for([undefined, { mode: 'ap' }, { mode: 'cp' }] as const)(
+  'writes that wait for one opening, %j: each has its own time, and they keep their order',
+  (options) =>
+    withSlowLinks(async (store) => {
+      const map = store.map('m', options)
+      const startedAtMs = performance.now()
+      const hasty = map.set('k', 'hasty')
+      const patient = [map.set('k', 'first', PATIENT), map.set('k', 'second', PATIENT)]
+      await expect(hasty).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none' })
+      expect(performance.now() - startedAtMs).toBeLessThan(500)
+      await Promise.all(patient)
+      expect(await map.get('k', PATIENT)).toBe('second')
+    }),
+)
+
+test('an opening that cannot succeed: fails with the time of its call, and names the replicas', () =>
+  withSlowLinks(async (store, rack) => {
+    rack.cutOff('a')
+    const startedAtMs = performance.now()
+    await expect(store.map('m').set('k', 1, { timeoutMs: 9_000 })).rejects.toMatchObject({
+      outcome: 'none',
+      retry: 'safe',
+      required: 2,
+    })
+    expect(performance.now() - startedAtMs).toBeGreaterThan(8_900)
+    expect(performance.now() - startedAtMs).toBeLessThan(9_001)
+  }))
+
+test.for([
+  ['GET', 'map/m/k?', 404],
+  ['GET', 'kv/m?', 404],
+  ['PUT', 'map/m/k?mode=cp&', 200],
+  ['PUT', 'map/held/k?', 200],
+  ['PUT', 'kv/held/k?', 200],
+  ['POST', 'map/m/k?type=counter&', 200],
+] as const)('%s /%stimeoutMs=60000: outlasts a slow look-up and opening', ([method, path, status]) =>
+  withSlowLinks(async (store, rack) => {
+    store.map('held', { r: 1, w: 3 })
+    const http = await rack.machine('a').run(() => startHttp({ store }))
+    const body = method === 'GET' ? '' : '{"add":1}'
+    expect(await ask(`${http.url}/${path}timeoutMs=60000`, { method, body })).toMatchObject({ status })
+    await http.close()
+  }),
+)
