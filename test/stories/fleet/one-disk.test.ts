@@ -60,6 +60,47 @@ test('two of three stop, and their successor crashes as it copies: the last take
     expect([holdersAt(rack, 'a'), await keysIn(rack.node('a'), 'carts')]).toEqual([3, KEYS])
   }))
 
+test('two of three stop for good, and their successor crashes: a process without data brings the fleet back', () =>
+  inRack({}, async (rack) => {
+    const settings = now()
+    await filled(rack, 'abc', settings)
+    const stopping = Promise.all([rack.stop('b'), rack.stop('c')])
+    await sleep(1_000)
+    rack.fleet('d', settings).catch(() => {})
+    while (rack.node('a').membership.layout.target.length !== 2) await sleep(1)
+    rack.crash('d')
+    await stopping
+    await sleep(30_000)
+    await rack.fleet('e', settings)
+    await sleep(15_000)
+    await rack.node('a').map('carts').set('key-0', 1)
+    expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
+  }))
+
+test('one of two stops, and its successor is cut off for 9 s: it serves until that one is back', () =>
+  inRack({}, async (rack) => {
+    const settings = now()
+    await filled(rack, 'abc', settings)
+    await rack.stop('c')
+    await sleep(135_000)
+    const stopping = rack.stop('b')
+    await sleep(1_000)
+    rack.fleet('d', settings).catch(() => {})
+    while (
+      !rack
+        .node('a')
+        .membership.layout.members.some(({ intent, isLeaving }) => intent === 'stops' && isLeaving === true)
+    )
+      await sleep(1)
+    rack.cutOff('d')
+    for (let second = 0; second < 30; second++) {
+      if (second === 9) rack.heal()
+      await Promise.all([rack.node('a').map('carts').set('key-0', 1), sleep(1_000)])
+    }
+    await stopping
+    expect([holdersAt(rack, 'a'), await keysIn(rack.node('d'), 'carts')]).toEqual([2, KEYS])
+  }))
+
 test('a service with a minimum of one: begins alone, grows to three, and serves alone again', () =>
   inRack({}, async (rack) => {
     const settings = { ...now(), minProcesses: 1 }
