@@ -180,9 +180,11 @@ export function within<T>(
   { signal, timeoutMs }: CallOptions,
   timeouts: DefaultTimeouts,
 ): Promise<T> {
-  if (timeoutMs !== undefined) timeouts.opening?.extend(timeoutMs)
-  const waitMs = timeoutMs ?? Math.max(timeouts.handleMs, timeouts.storeMs) + REGISTRATION_LAG_MS
-  return waitFor(opening, { signal, timeoutMs: waitMs, tooLate: OPENS_TOO_LATE })
+  const { handleMs, storeMs, opening: deadline } = timeouts
+  if (timeoutMs !== undefined)
+    return waitFor(opening, { signal, timeoutMs, tooLate: OPENS_TOO_LATE, onEnd: deadline?.extend(timeoutMs) })
+  const usualMs = Math.max(handleMs, storeMs) + REGISTRATION_LAG_MS
+  return waitFor(opening, { signal, timeoutMs: usualMs, tooLate: OPENS_TOO_LATE, failure: () => deadline?.failure })
 }
 
 /** Waits for the opening of a keyspace, and gives `run` the time that the call has left. */
@@ -223,19 +225,25 @@ export function behindWrites(ended: Promise<unknown>, { signal, timeoutMs }: Cal
 const OPENS_TOO_LATE =
   'the keyspace could not be opened in time: too few replicas agreed on its options; nothing was sent'
 
+interface Until {
+  readonly signal: AbortSignal | undefined
+  readonly timeoutMs: number | undefined
+  readonly tooLate: string
+  /** An error that says more than `tooLate`. */
+  readonly failure?: () => QuorateError | undefined
+  readonly onEnd?: (() => void) | undefined
+}
+
 /** Awaits the promise until the timeout or an abort. The work behind it is not cancelled. */
-async function waitFor<T>(
-  made: Promise<T>,
-  until: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number | undefined; readonly tooLate: string },
-): Promise<T> {
-  const { signal, timeoutMs, tooLate } = until
+async function waitFor<T>(made: Promise<T>, until: Until): Promise<T> {
+  const { signal, timeoutMs, tooLate, failure, onEnd } = until
   if (signal === undefined && timeoutMs === undefined) return made
   let timer: NodeJS.Timeout | undefined
   let deaf: (() => void) | undefined
   const enough = new Promise<never>((_, reject) => {
     const aborted = (): void =>
       reject(new QuorateError('QUORATE_ABORTED', 'the signal of the call was aborted; nothing was sent'))
-    const late = (): void => reject(new QuorateError('QUORATE_TIMEOUT', tooLate, { retry: 'safe' }))
+    const late = (): void => reject(failure?.() ?? new QuorateError('QUORATE_TIMEOUT', tooLate, { retry: 'safe' }))
     if (timeoutMs !== undefined) timer = setTimeout(late, timeoutMs)
     if (signal?.aborted) aborted()
     else deaf = signal && onAbort(signal, aborted)
@@ -245,6 +253,7 @@ async function waitFor<T>(
   } finally {
     clearTimeout(timer)
     deaf?.()
+    onEnd?.()
   }
 }
 

@@ -705,13 +705,14 @@ export class KeyspaceHandles {
     absentAt?: OpenCall['absentAt'],
   ): Promise<OpenResult> {
     const { name, named, local } = request
-    const ask = (timeoutMs: number): Promise<OpenResult> => this.#ask({ timeoutMs, name, definition, named, absentAt })
+    const ask = (timeoutMs: number, signal?: AbortSignal): Promise<OpenResult> =>
+      this.#ask({ timeoutMs, name, definition, named, absentAt }, signal)
     // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
     return this.#openingsOf(name).deadline.run(ask, Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs))
   }
 
-  #ask(call: Omit<OpenCall, 'kind' | 'tag'>): Promise<OpenResult> {
-    return start(this.#parts.gate, { ...call, kind: 'open', tag: new PassThrough<OpenResult>() }, undefined)
+  #ask(call: Omit<OpenCall, 'kind' | 'tag'>, signal?: AbortSignal): Promise<OpenResult> {
+    return start(this.#parts.gate, { ...call, kind: 'open', tag: new PassThrough<OpenResult>() }, signal)
   }
 }
 

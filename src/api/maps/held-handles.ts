@@ -111,12 +111,14 @@ export class HeldHandles<Request extends Named> {
   async create(name: string, callMs?: number): Promise<void> {
     const held = [...(this.#byName.get(name)?.values() ?? [])].find(({ namesOptions }) => namesOptions)
     if (held === undefined) return
-    if (callMs !== undefined) this.#host.timeoutsOf(held.request).opening?.extend(callMs)
+    const leave = callMs === undefined ? undefined : this.#host.timeoutsOf(held.request).opening?.extend(callMs)
     try {
       await this.#host.open(held.request)
     } catch (error) {
       // The program's own calls report what is wrong with its options.
       if (!(error instanceof QuorateError) || !FAULTS_OF_OPTIONS.has(error.code)) throw error
+    } finally {
+      leave?.()
     }
   }
 

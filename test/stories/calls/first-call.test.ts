@@ -55,7 +55,7 @@ test.for([undefined, { mode: 'ap' }, { mode: 'cp' }] as const)(
       const startedAtMs = performance.now()
       const hasty = map.set('k', 'hasty')
       const patient = [map.set('k', 'first', PATIENT), map.set('k', 'second', PATIENT)]
-      await expect(hasty).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none' })
+      await expect(hasty).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none', required: 2 })
       expect(performance.now() - startedAtMs).toBeLessThan(500)
       await Promise.all(patient)
       expect(await map.get('k', PATIENT)).toBe('second')
@@ -74,6 +74,27 @@ test('an opening that cannot succeed: fails with the time of its call, and names
     expect(performance.now() - startedAtMs).toBeGreaterThan(8_900)
     expect(performance.now() - startedAtMs).toBeLessThan(9_001)
   }))
+
+test.for(['waits', 'is aborted'] as const)('a patient call that %s in an outage: delays no call after it', (how) =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await sleep(3_000)
+    rack.cutOff('a')
+    const [map, caller] = [rack.node('a').map('m'), new AbortController()]
+    const patient = map.set('k', 1, { timeoutMs: 3_600_000, signal: caller.signal }).then(
+      () => 'done',
+      () => 'failed',
+    )
+    await sleep(10_000)
+    if (how === 'is aborted') caller.abort()
+    await sleep(90_000)
+    rack.heal()
+    await sleep(3_000)
+    expect(await rack.node('b').registered('m')).toEqual(how === 'waits' ? expect.anything() : undefined)
+    await map.set('other', 1, { timeoutMs: 100 })
+    expect(await patient).toBe(how === 'waits' ? 'done' : 'failed')
+  }),
+)
 
 test.for([
   ['GET', 'map/m/k?', 404],
