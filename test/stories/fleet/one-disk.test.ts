@@ -77,6 +77,21 @@ test('two of three stop for good, and their successor crashes: a process without
     expect(await keysIn(rack.node('e'), 'carts')).toEqual(KEYS)
   }))
 
+test('three stop for good beside two newer holders, of which one crashes: a process without data brings the fleet back', () =>
+  inRack({}, async (rack) => {
+    const settings = now()
+    await filled(rack, 'abc', settings)
+    await rack.fleet('de', settings)
+    while (holdersAt(rack, 'e') < 5) await sleep(100)
+    rack.crash('d')
+    await Promise.all(['a', 'b', 'c'].map((name) => rack.stop(name)))
+    await sleep(5_000)
+    await rack.fleet('f', settings)
+    await sleep(15_000)
+    await rack.node('e').map('carts').set('key-0', 1)
+    expect(await keysIn(rack.node('f'), 'carts')).toEqual(KEYS)
+  }))
+
 test('one of two stops, and its successor is cut off for 9 s: it serves until that one is back', () =>
   inRack({}, async (rack) => {
     const settings = now()
