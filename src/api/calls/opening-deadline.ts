@@ -1,4 +1,9 @@
-/** All calls that find a keyspace unopened share its opening, which lasts as long as the most patient of them waits. */
+/**
+ * All calls that find a keyspace unopened share its opening, which goes on for those that have a `timeoutMs` of their own.
+ *
+ * A call that has failed stays in memory until the opening ends, so steady traffic must not keep it going through a whole outage.
+ * A call therefore prolongs only an opening that is younger than its timeout.
+ */
 import { QuorateError } from '../../core/base/errors.ts'
 import { performance } from '../../runtime/system/timers.ts'
 
@@ -8,40 +13,75 @@ export const REGISTRATION_LAG_MS = 20
 /** One step of an opening, which is safe to repeat. */
 type Step<T> = (timeoutMs: number, signal?: AbortSignal) => Promise<T>
 
+interface WaitingCall {
+  readonly startedAtMs: number
+  readonly timeoutMs: number
+}
+
+/** A step that runs again. */
+interface Repeat {
+  /** Those of its first run. */
+  readonly startedAtMs: number
+  readonly failure: QuorateError
+  readonly controller: AbortController
+  /** The number of waiting calls that prolong it. */
+  calls: number
+}
+
 export class OpeningDeadline {
-  /** The waiting calls that have a `timeoutMs` of their own. */
-  readonly #waiting = new Set<{ readonly endsAtMs: number }>()
-  /** The steps that run again for those calls, each with the error of its first run. */
-  readonly #repeats = new Map<AbortController, QuorateError>()
+  readonly #waiting = new Set<WaitingCall>()
+  readonly #repeats = new Set<Repeat>()
 
   /** Why the opening has outlasted its usual time, if it has. */
   get failure(): QuorateError | undefined {
-    return this.#repeats.values().next().value
+    return this.#repeats.values().next().value?.failure
+  }
+
+  /** Whether a call with a `timeoutMs` of its own waits. */
+  get isAwaited(): boolean {
+    return this.#waiting.size > 0
   }
 
   /** A call with this timeout begins to wait. It calls the result when it has stopped waiting. */
   extend(timeoutMs: number): () => void {
-    const call = { endsAtMs: performance.now() + timeoutMs - REGISTRATION_LAG_MS }
+    const call = { startedAtMs: performance.now(), timeoutMs }
     this.#waiting.add(call)
+    for (const repeat of this.#repeats) if (prolongs(call, repeat.startedAtMs)) repeat.calls++
     return () => {
       this.#waiting.delete(call)
-      if (this.#waiting.size === 0) for (const repeat of this.#repeats.keys()) repeat.abort()
+      for (const repeat of this.#repeats)
+        if (prolongs(call, repeat.startedAtMs) && --repeat.calls === 0) repeat.controller.abort()
     }
   }
 
   /** Runs a step. If it times out, it runs again with the time that the waiting calls have left. */
   run<T>(step: Step<T>, timeoutMs: number): Promise<T> {
-    return step(timeoutMs).catch((error: unknown) => this.#repeat(step, error))
+    const startedAtMs = performance.now()
+    return step(timeoutMs).catch((error: unknown) => this.#repeat(step, startedAtMs, error))
   }
 
-  async #repeat<T>(step: Step<T>, failure: unknown): Promise<T> {
-    const endsAtMs = this.#waiting.values().reduce((latest, call) => Math.max(latest, call.endsAtMs), -Infinity)
-    const leftMs = Math.floor(endsAtMs - performance.now())
-    if (!(failure instanceof QuorateError) || failure.code !== 'QUORATE_TIMEOUT' || leftMs < 1) throw failure
-    const repeat = new AbortController()
-    this.#repeats.set(repeat, failure)
-    return step(leftMs, repeat.signal)
+  async #repeat<T>(step: Step<T>, startedAtMs: number, failure: unknown): Promise<T> {
+    const calls = [...this.#waiting].filter((call) => prolongs(call, startedAtMs))
+    const leftMs = calls.reduce((most, call) => Math.max(most, timeLeftOf(call)), 0)
+    if (!isTimeout(failure) || leftMs < 1) throw failure
+    const repeat = { startedAtMs, failure, controller: new AbortController(), calls: calls.length }
+    const { signal } = repeat.controller
+    this.#repeats.add(repeat)
+    return step(leftMs, signal)
       .finally(() => this.#repeats.delete(repeat))
-      .catch((error: unknown) => this.#repeat(step, repeat.signal.aborted ? failure : error))
+      .catch((error: unknown) => this.#repeat(step, startedAtMs, signal.aborted ? failure : error))
   }
+}
+
+function prolongs(call: WaitingCall, stepStartedAtMs: number): boolean {
+  return call.startedAtMs - stepStartedAtMs < call.timeoutMs
+}
+
+/** The time that a step has, if it is to end before the call does. */
+export function timeLeftOf({ startedAtMs, timeoutMs }: WaitingCall): number {
+  return Math.floor(startedAtMs + timeoutMs - REGISTRATION_LAG_MS - performance.now())
+}
+
+export function isTimeout(error: unknown): error is QuorateError {
+  return error instanceof QuorateError && error.code === 'QUORATE_TIMEOUT'
 }

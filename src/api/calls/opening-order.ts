@@ -62,16 +62,11 @@ export class OpeningOrder implements DeferredWrites {
   }
 
   /** Queues a write that waits for this opening by itself. */
-  track(
-    written: WrittenKeys,
-    opening: Promise<unknown>,
-    { timeoutMs, timeouts }: Limits,
-    outcome: Promise<unknown>,
-  ): void {
+  track(written: WrittenKeys, opening: Promise<unknown>, limits: Limits, outcome: Promise<unknown>): void {
     const queued = this.#take(written)
     const end = (): void => this.#end(queued)
     // The write waits in the same way, so it goes on just before this.
-    afterOpening(opening, { timeoutMs }, timeouts, async () => end()).catch(end)
+    afterOpening(opening, limits, limits.timeouts, async () => end()).catch(end)
     outcome.catch(end)
   }
 

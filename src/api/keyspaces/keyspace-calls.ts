@@ -77,14 +77,15 @@ export function absenceOf(
   options: GetOptions,
 ): Promise<Receipt | undefined> | undefined {
   if (finder === undefined || opened() !== undefined) return undefined
-  const looking = { level: levelIn(options), maxStaleMs: options.maxStaleMs }
+  const { maxStaleMs, timeoutMs, signal } = options
+  const looking = { level: levelIn(options), maxStaleMs, timeoutMs, signal }
   return within(finder.absence(lookingOf(session, name, looking)), options, timeouts)
 }
 
 /** A session takes no earlier answer, and no weak one if it has seen keys of the keyspace. */
 export function lookingOf(session: Session | undefined, name: string, looking: Looking): Looking {
   if (session === undefined) return looking
-  return session.hasSeenAnyIn(name) ? {} : { level: looking.level }
+  return { ...looking, maxStaleMs: 0, level: session.hasSeenAnyIn(name) ? undefined : looking.level }
 }
 
 type Openable = Pick<KeyspaceConfig, 'open' | 'opened' | 'timeouts'>

@@ -2,28 +2,33 @@
  * Looks for the keyspace of a handle that names no registered option, since its reads must not create one.
  *
  * A look-up costs what the read would: one round trip to as many voters as its level suggests. Reads that begin at the same moment
- * share one. A read with `maxStaleMs` can take the answer of an earlier one.
+ * share one. A read with `maxStaleMs` can take the answer of an earlier one, and one with a long `timeoutMs` looks again by itself.
  */
+import { checkTimeout } from '../../core/model/options/options.ts'
 import { plainLevel, type Level } from '../../core/model/quorum/level.ts'
 import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { inBackground } from '../../runtime/async-context.ts'
+import { checkSignal } from '../../runtime/system/abort-signals.ts'
 import { clearTimeout, performance, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
+import type { CallOptions } from '../calls/call-options.ts'
+import { isTimeout, timeLeftOf } from '../calls/opening-deadline.ts'
 
 /** What a read says about the answer that it needs. */
-export interface Looking {
+export interface Looking extends CallOptions {
   readonly level?: Level | undefined
   readonly maxStaleMs?: number | undefined
 }
 
 type AbsentAt = OpenCall['absentAt']
+type LookUp = (absentAt: AbsentAt, limits: CallOptions) => Promise<Receipt | undefined>
 
 /** The pauses between the look-ups of watchers double from the first to the second. */
 const PAUSE_MS_MIN = 25
 const PAUSE_MS_MAX = 400
 
 export class KeyspaceFinder {
-  readonly #lookUp: (absentAt: AbsentAt) => Promise<Receipt | undefined>
+  readonly #lookUp: LookUp
   /** The look-ups that have begun since the last microtask. */
   readonly #begun = new Map<AbsentAt, Promise<Receipt | undefined>>()
   /** The last time that a majority knew no such keyspace. */
@@ -34,19 +39,29 @@ export class KeyspaceFinder {
   #wake: (() => void) | undefined
 
   /** @param lookUp opens the keyspace if it is registered, and otherwise resolves to the receipt of its absence */
-  constructor(lookUp: (absentAt: AbsentAt) => Promise<Receipt | undefined>) {
+  constructor(lookUp: LookUp) {
     this.#lookUp = lookUp
   }
 
   /** Resolves as `lookUp` does. */
-  absence({ level, maxStaleMs = 0 }: Looking): Promise<Receipt | undefined> {
+  absence({ level, maxStaleMs = 0, timeoutMs = 0, signal }: Looking): Promise<Receipt | undefined> {
     const last = this.#last
     const staleMs = last === undefined ? Infinity : performance.now() - last.beganAtMs
     if (staleMs < maxStaleMs) return Promise.resolve(last?.absence.shared({ staleMs, waitedMs: 0 }))
     const absentAt = this.#absentAt(plainLevel(level))
+    const call = { startedAtMs: performance.now(), timeoutMs }
+    const again = async (error: unknown): Promise<Receipt | undefined> => {
+      const leftMs = timeLeftOf(call)
+      if (!isTimeout(error) || !(leftMs >= 1)) throw error
+      return this.#run(absentAt, { timeoutMs: checkTimeout(leftMs), signal: checkSignal(signal) }).catch(again)
+    }
+    return this.#shared(absentAt).catch(again)
+  }
+
+  #shared(absentAt: AbsentAt): Promise<Receipt | undefined> {
     let lookUp = this.#begun.get(absentAt)
     if (lookUp !== undefined) return lookUp
-    this.#begun.set(absentAt, (lookUp = inBackground(() => this.#run(absentAt))))
+    this.#begun.set(absentAt, (lookUp = inBackground(() => this.#run(absentAt, {}))))
     queueMicrotask(() => this.#begun.delete(absentAt))
     return lookUp
   }
@@ -81,9 +96,9 @@ export class KeyspaceFinder {
     this.#wake?.()
   }
 
-  async #run(absentAt: AbsentAt): Promise<Receipt | undefined> {
+  async #run(absentAt: AbsentAt, limits: CallOptions): Promise<Receipt | undefined> {
     const [beganAtMs, creations] = [performance.now(), this.#creations]
-    const absence = await this.#lookUp(absentAt)
+    const absence = await this.#lookUp(absentAt, limits)
     if (creations === this.#creations && absence?.strict !== false) this.#last = absence && { absence, beganAtMs }
     return absence
   }

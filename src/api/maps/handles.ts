@@ -45,6 +45,7 @@ import {
   type ApHandleOptions,
   type CallDefaults,
   type DefaultTimeouts,
+  type CallOptions,
 } from '../calls/call-options.ts'
 import { handleLevelsOf, inApMap, OWN_QUORUMS, type HandleLevels } from '../calls/handle-levels.ts'
 import { PassThrough, start } from '../calls/tickets.ts'
@@ -243,10 +244,13 @@ export class KeyspaceHandles {
   }
 
   /** Looks a name up in the registry, for as long as the store's timeout or the caller's allows. Registers nothing. */
-  registered(name: string, callMs = 0): Promise<KeyspaceDefinition | undefined> {
+  registered(
+    name: string,
+    { timeoutMs: callMs = 0, signal }: CallOptions = {},
+  ): Promise<KeyspaceDefinition | undefined> {
     checked(() => checkName(name))
     const timeoutMs = Math.max(callMs, this.#parts.limits.timeoutMs)
-    return this.#ask({ timeoutMs, name, definition: undefined, named: {} }).then(({ definition }) => definition)
+    return this.#ask({ timeoutMs, name, definition: undefined, named: {} }, signal).then(({ definition }) => definition)
   }
 
   keyspace<V>(
@@ -304,8 +308,8 @@ export class KeyspaceHandles {
     return keyspace === undefined || !this.#parts.coordinator.hasDropped(keyspace)
   }
 
-  async adopt<V>(name: string, callMs?: number): Promise<ApKeyspace<V> | CpKeyspace<V> | undefined> {
-    const definition = await this.registered(name, callMs)
+  async adopt<V>(name: string, call?: CallOptions): Promise<ApKeyspace<V> | CpKeyspace<V> | undefined> {
+    const definition = await this.registered(name, call)
     if (definition?.mode !== 'cp')
       return definition && (this.#apMaker(withoutOptions(name, 'ap')).make(undefined) as ApKeyspace<V>)
     return new CpKeyspace<V>(this.configFor(definition))
@@ -418,9 +422,13 @@ export class KeyspaceHandles {
     let asked: Promise<MapBackend<V>> | undefined
     /** The last read that looks for the keyspace. A write does not overtake it. */
     let looking: Promise<unknown> | undefined
+    /** A write with a timeout of its own outlasts that read. */
+    const unlessAwaited = (error: unknown): void => {
+      if (!this.#openingsOf(request.name).deadline.isAwaited) throw error
+    }
     const open = async (): Promise<MapBackend<V>> => {
       try {
-        if (looking !== undefined) await looking
+        if (looking !== undefined) await looking.catch(unlessAwaited)
         const opening = this.#config(request)
         await opening.open()
         return (known = backendOf((config = opening)))
@@ -553,7 +561,7 @@ export class KeyspaceHandles {
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined
-        : (opening.finder ??= new KeyspaceFinder((absentAt) => this.#lookUp(request, opening, absentAt))),
+        : (opening.finder ??= new KeyspaceFinder((...asked) => this.#lookUp(request, opening, ...asked))),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, gate.system.monotonicMs()),
     }
   }
@@ -625,13 +633,18 @@ export class KeyspaceHandles {
   }
 
   /** Opens the keyspace if it is registered, or a write is registering it. Otherwise resolves to the receipt of its absence. */
-  async #lookUp(request: Request, opening: Opening, absentAt: OpenCall['absentAt']): Promise<Receipt | undefined> {
+  async #lookUp(
+    request: Request,
+    opening: Opening,
+    absentAt: OpenCall['absentAt'],
+    { timeoutMs = this.#openingMsOf(request), signal }: CallOptions,
+  ): Promise<Receipt | undefined> {
+    const call = { timeoutMs, name: request.name, definition: undefined, named: request.named, absentAt }
     const refused = (error: unknown): never => {
       this.held.failed(request, error)
       throw error
     }
-    const result =
-      opening.opening === undefined ? await this.#register(request, undefined, absentAt).catch(refused) : undefined
+    const result = opening.opening === undefined ? await this.#ask(call, signal).catch(refused) : undefined
     if (result?.absence === undefined) await this.#open(request, opening, result?.definition)
     return result?.absence
   }
@@ -699,16 +712,16 @@ export class KeyspaceHandles {
     }
   }
 
-  #register(
-    request: Request,
-    definition: KeyspaceDefinition | undefined,
-    absentAt?: OpenCall['absentAt'],
-  ): Promise<OpenResult> {
-    const { name, named, local } = request
+  #register(request: Request, definition: KeyspaceDefinition | undefined): Promise<OpenResult> {
+    const { name, named } = request
     const ask = (timeoutMs: number, signal?: AbortSignal): Promise<OpenResult> =>
-      this.#ask({ timeoutMs, name, definition, named, absentAt }, signal)
-    // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
-    return this.#openingsOf(name).deadline.run(ask, Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs))
+      this.#ask({ timeoutMs, name, definition, named }, signal)
+    return this.#openingsOf(name).deadline.run(ask, this.#openingMsOf(request))
+  }
+
+  /** A short timeout of the handle is meant for calls, which take fewer round trips than a registration. */
+  #openingMsOf({ local }: Request): number {
+    return Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs)
   }
 
   #ask(call: Omit<OpenCall, 'kind' | 'tag'>, signal?: AbortSignal): Promise<OpenResult> {

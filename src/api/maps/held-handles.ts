@@ -21,7 +21,7 @@ import { onEachCall } from '../calls/call-errors.ts'
 import { hasLevel, OWN_QUORUMS } from '../calls/handle-levels.ts'
 import type { Levels } from '../../core/model/quorum/level.ts'
 import type { Misfit } from '../status/store-monitor.ts'
-import type { DefaultTimeouts } from '../calls/call-options.ts'
+import { within, type CallOptions, type DefaultTimeouts } from '../calls/call-options.ts'
 
 interface Named {
   readonly name: string
@@ -108,17 +108,16 @@ export class HeldHandles<Request extends Named> {
   }
 
   /** Creates a keyspace with the options that the program has named, if it has a handle that names some. */
-  async create(name: string, callMs?: number): Promise<void> {
+  async create(name: string, { timeoutMs = 0, signal }: CallOptions): Promise<void> {
     const held = [...(this.#byName.get(name)?.values() ?? [])].find(({ namesOptions }) => namesOptions)
     if (held === undefined) return
-    const leave = callMs === undefined ? undefined : this.#host.timeoutsOf(held.request).opening?.extend(callMs)
+    const timeouts = this.#host.timeoutsOf(held.request)
+    const isLonger = timeoutMs > Math.max(timeouts.handleMs, timeouts.storeMs)
     try {
-      await this.#host.open(held.request)
+      await within(this.#host.open(held.request), { timeoutMs: isLonger ? timeoutMs : undefined, signal }, timeouts)
     } catch (error) {
       // The program's own calls report what is wrong with its options.
       if (!(error instanceof QuorateError) || !FAULTS_OF_OPTIONS.has(error.code)) throw error
-    } finally {
-      leave?.()
     }
   }
 

@@ -186,8 +186,8 @@ export abstract class Store {
    * @internal A request from outside calls this before it would create a keyspace. With other options than those of the
    * program's handle, that keyspace would fail all calls of the program, and keep its processes from starting.
    */
-  createAsHeld(name: string, callMs?: number): Promise<void> {
-    return this.#handles.held.create(name, callMs)
+  createAsHeld(name: string, call: CallOptions): Promise<void> {
+    return this.#handles.held.create(name, call)
   }
 
   /** @internal Opens keyspaces for requests from outside. Whatever they ask for, the process stays as ready as it is. */
@@ -207,9 +207,9 @@ export abstract class Store {
     return this.#handles.adopt(name)
   }
 
-  /** @internal As `adopt`, as the first step of a call with this timeout. */
-  adoptFor(name: string, callMs: number | undefined): Promise<ApKeyspace | CpKeyspace | undefined> {
-    return this.#handles.adopt(name, callMs)
+  /** @internal As `adopt`, as the first step of a call with these options. */
+  adoptFor(name: string, call: CallOptions): Promise<ApKeyspace | CpKeyspace | undefined> {
+    return this.#handles.adopt(name, call)
   }
 
   /** @internal Opens a keyspace with records of this kind, for a backup or restore. Registers these options if the cluster has none. */
@@ -222,12 +222,12 @@ export abstract class Store {
    * the keyspace.
    */
   registered(name: string): Promise<KeyspaceDefinition | undefined> {
-    return this.registeredFor(name, undefined)
+    return this.registeredFor(name, {})
   }
 
-  /** @internal As `registered`, as the first step of a call with this timeout. */
-  async registeredFor(name: string, callMs: number | undefined): Promise<KeyspaceDefinition | undefined> {
-    const definition = await this.#handles.registered(name, callMs)
+  /** @internal As `registered`, as the first step of a call with these options. */
+  async registeredFor(name: string, call: CallOptions): Promise<KeyspaceDefinition | undefined> {
+    const definition = await this.#handles.registered(name, call)
     return definition && this.#inEffect(definition)
   }
 
@@ -327,7 +327,7 @@ export abstract class Store {
     })
     this.reports.checkRights(what, name)
     if (name === undefined) return options
-    const keyspace = await this.#handles.registered(name, options.timeoutMs)
+    const keyspace = await this.#handles.registered(name, options)
     if (keyspace === undefined) throw invalid(`there is no keyspace ${name}`)
     return { ...options, keyspace }
   }
@@ -386,7 +386,7 @@ export abstract class Store {
   ): Promise<AlteredKeyspace> {
     const how = checked(() => optionsOf(given, CALL_FIELDS, 'an alteration'))
     const { coordinator, gate, limits, membership, changes } = this.#parts
-    const present = await this.#handles.registered(name, how.timeoutMs)
+    const present = await this.#handles.registered(name, how)
     if (present === undefined) {
       throw invalid(`keyspace ${name} is not registered: it gets its options when it is first used`)
     }

@@ -3,6 +3,7 @@ import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { DATATYPES, type Datatype } from '../../core/model/datatypes/datatype.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
+import type { CallOptions } from '../../api/calls/call-options.ts'
 import type { Store } from '../../api/node/store.ts'
 import type { MergeOptions } from '../../api/maps/typed-calls.ts'
 import { CounterKeyspace, SetKeyspace, type MapKeyspace } from '../../api/maps/typed-keyspace.ts'
@@ -46,12 +47,12 @@ export async function typedFor(
   store: Store,
   name: string,
   type: Datatype | undefined,
-  callMs?: number,
+  call: CallOptions = {},
 ): Promise<AnyTyped | undefined> {
-  const definition = await store.registeredFor(name, callMs)
+  const definition = await store.registeredFor(name, call)
   const known = definition && store.typedAs(definition)
   if (known !== undefined && (type === undefined || type === known.type)) return known
-  if (type !== undefined && definition === undefined) await store.createAsHeld(name, callMs)
+  if (type !== undefined && definition === undefined) await store.createAsHeld(name, call)
   if (type !== undefined) return store.forRequests.map(name, { type } as { readonly type: 'counter' })
   if (definition === undefined) return undefined
   const message = `the values of keyspace ${name} have no type: write them whole`

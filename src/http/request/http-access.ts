@@ -147,7 +147,7 @@ export class HttpAccess {
     const [, keyspace = ''] = parts
     const lacksAll = rights.in(keyspace).toRegister()
     if (lacksAll === undefined || this.#registered.has(keyspace)) return
-    if ((await this.#store.registeredFor(keyspace, timeoutIn(address.query, limits))) === undefined) {
+    if ((await this.#store.registeredFor(keyspace, { timeoutMs: timeoutIn(address.query, limits) })) === undefined) {
       throw forbidden(client, `${keyspace} is not registered yet, and ${method} ${path} would do so`, lacksAll)
     }
     this.#registered.add(keyspace)

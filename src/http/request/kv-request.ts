@@ -50,6 +50,11 @@ export function callOptionsOf(
   }
 }
 
+/** The timeout and the signal of a request, for the steps before its call. */
+export function waitOf({ query, signal }: KvRequest, limits: Pick<HttpLimits, 'timeoutMsMax'>): CallOptions {
+  return { signal, timeoutMs: timeoutIn(query, limits) }
+}
+
 export function timeoutIn(
   query: ReadonlyMap<string, string>,
   { timeoutMsMax }: Pick<HttpLimits, 'timeoutMsMax'>,

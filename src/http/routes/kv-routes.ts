@@ -28,7 +28,7 @@ import {
   OPERATION_HEADER,
   rangeOf,
   SCAN_QUERY,
-  timeoutIn,
+  waitOf,
   ttlIn,
   type KeyRequest,
   type KvRequest,
@@ -63,7 +63,7 @@ export class KvRoutes {
     const { keyspace: name } = request
     const mode = modeOf(request)
     if ((await this.#existing(request)) === undefined)
-      await this.#store.createAsHeld(name, timeoutIn(request.query, this.#limits))
+      await this.#store.createAsHeld(name, waitOf(request, this.#limits))
     const keyspace = await this.#existing(request)
     if (keyspace?.mode === 'cp') return putRegister(keyspace, this.#bounded(request))
     if (mode === 'cp') {
@@ -105,10 +105,11 @@ export class KvRoutes {
     return putAnswer(put)
   }
 
-  async #existing({ keyspace: name, query }: KvRequest): Promise<ApKeyspace | CpKeyspace | undefined> {
+  async #existing(request: KvRequest): Promise<ApKeyspace | CpKeyspace | undefined> {
+    const { keyspace: name } = request
     const known = this.#registered.get(name)
     if (known !== undefined) return known
-    const keyspace = await this.#store.adoptFor(name, timeoutIn(query, this.#limits))
+    const keyspace = await this.#store.adoptFor(name, waitOf(request, this.#limits))
     if (keyspace !== undefined) this.#registered.set(name, keyspace)
     return keyspace
   }

@@ -25,7 +25,7 @@ import {
   OPERATION_HEADER,
   rangeOf,
   SCAN_QUERY,
-  timeoutIn,
+  waitOf,
   ttlIn,
   type KeyRequest,
   type KvRequest,
@@ -66,7 +66,7 @@ export class MapRoutes {
     const isCp = modeOf(request) === 'cp'
     const options = this.#setOptions(request)
     const value = await request.body()
-    if ((await this.#existing(request)) === undefined) await this.#store.createAsHeld(name, options.timeoutMs)
+    if ((await this.#existing(request)) === undefined) await this.#store.createAsHeld(name, options)
     const map = isCp
       ? (this.#registers.get(name) ?? this.#store.forRequests.map(name, { mode: 'cp' }))
       : ((await this.#existing(request)) ?? this.#store.forRequests.map(name))
@@ -88,7 +88,7 @@ export class MapRoutes {
     const operation = headers[OPERATION_HEADER]
     const type = datatypeOf(query.get('type'))
     const change = changeIn(await request.body())
-    const map = await typedFor(this.#store, name, type, options.timeoutMs)
+    const map = await typedFor(this.#store, name, type, options)
     if (map === undefined) return jsonAnswer(404, { reason: 'no-such-map', message: 'name its type: ?type=counter' })
     const identity = operation === undefined ? {} : { operation: String(operation) }
     const receipt = await changeTyped(map, { ...change, key }, { ...options, ...identity })
@@ -115,10 +115,11 @@ export class MapRoutes {
     return pageAnswer(textsOf(entries), { limit, charsMax: this.#limits.answerBytesMax })
   }
 
-  async #existing({ keyspace: name, query }: KvRequest): Promise<ReplicatedMap | AnyTyped | undefined> {
+  async #existing(request: KvRequest): Promise<ReplicatedMap | AnyTyped | undefined> {
+    const { keyspace: name } = request
     const known = this.#registered.get(name)
     if (known !== undefined) return known
-    const definition = await this.#store.registeredFor(name, timeoutIn(query, this.#limits))
+    const definition = await this.#store.registeredFor(name, waitOf(request, this.#limits))
     if (definition === undefined) return undefined
     const map = this.#store.typedAs(definition) ?? this.#store.forRequests.map(name)
     this.#registered.set(name, map)
@@ -126,10 +127,10 @@ export class MapRoutes {
   }
 
   /** The writes of an AP map without a type are repeated as they are, so they ignore the header. */
-  async #retryOf({ headers, keyspace, query }: KeyRequest): Promise<RetryOptions> {
-    const operation = headers[OPERATION_HEADER]
+  async #retryOf(request: KeyRequest): Promise<RetryOptions> {
+    const operation = request.headers[OPERATION_HEADER]
     if (operation === undefined) return {}
-    const definition = await this.#store.registeredFor(keyspace, timeoutIn(query, this.#limits))
+    const definition = await this.#store.registeredFor(request.keyspace, waitOf(request, this.#limits))
     return definition?.mode === 'cp' || definition?.type !== undefined ? { operation: String(operation) } : {}
   }
 

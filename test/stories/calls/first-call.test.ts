@@ -1,12 +1,15 @@
 /** The first call through a handle opens its keyspace, and has its own `timeoutMs` for that. */
+import { request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { startHttp } from '../../../src/http/http-server.ts'
 import type { Store } from '../../../src/index.ts'
+import { collectGarbage } from '../../support/garbage.ts'
 import { ask } from '../../support/http.ts'
 import { inRack, type Rack } from '../../support/rack.ts'
 
 const PATIENT = { timeoutMs: 60_000 }
+const MODES = [undefined, { mode: 'ap' }, { mode: 'cp' }] as const
 
 /** Each round trip takes longer than the store's timeout. */
 function withSlowLinks(story: (store: Store, rack: Rack) => Promise<void>): Promise<void> {
@@ -47,19 +50,17 @@ test.for(Object.entries(CALLS))("%s with a longer timeout than the store's: outl
   }),
 )
 
-test.for([undefined, { mode: 'ap' }, { mode: 'cp' }] as const)(
-  'writes that wait for one opening, %j: each has its own time, and they keep their order',
-  (options) =>
-    withSlowLinks(async (store) => {
-      const map = store.map('m', options)
-      const startedAtMs = performance.now()
-      const hasty = map.set('k', 'hasty')
-      const patient = [map.set('k', 'first', PATIENT), map.set('k', 'second', PATIENT)]
-      await expect(hasty).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none', required: 2 })
-      expect(performance.now() - startedAtMs).toBeLessThan(500)
-      await Promise.all(patient)
-      expect(await map.get('k', PATIENT)).toBe('second')
-    }),
+test.for(MODES)('writes that wait for one opening, %j: each has its own time, and they keep their order', (options) =>
+  withSlowLinks(async (store) => {
+    const map = store.map('m', options)
+    const startedAtMs = performance.now()
+    const hasty = map.set('k', 'hasty')
+    const patient = [map.set('k', 'first', PATIENT), map.set('k', 'second', PATIENT)]
+    await expect(hasty).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', outcome: 'none', required: 2 })
+    expect(performance.now() - startedAtMs).toBeLessThan(500)
+    await Promise.all(patient)
+    expect(await map.get('k', PATIENT)).toBe('second')
+  }),
 )
 
 test('an opening that cannot succeed: fails with the time of its call, and names the replicas', () =>
@@ -75,24 +76,99 @@ test('an opening that cannot succeed: fails with the time of its call, and names
     expect(performance.now() - startedAtMs).toBeLessThan(9_001)
   }))
 
-test.for(['waits', 'is aborted'] as const)('a patient call that %s in an outage: delays no call after it', (how) =>
-  inRack({}, async (rack) => {
+/** The process `a` reaches no other. */
+function inOutage(story: (store: Store, rack: Rack) => Promise<void>, options = {}): Promise<void> {
+  return inRack(options, async (rack) => {
     await rack.named('abc')
     await sleep(3_000)
+    await rack.node('a').map('open').set('k', 1, { level: 'all' })
     rack.cutOff('a')
-    const [map, caller] = [rack.node('a').map('m'), new AbortController()]
-    const patient = map.set('k', 1, { timeoutMs: 3_600_000, signal: caller.signal }).then(
-      () => 'done',
-      () => 'failed',
-    )
-    await sleep(10_000)
-    if (how === 'is aborted') caller.abort()
-    await sleep(90_000)
+    await story(rack.node('a'), rack)
+  })
+}
+
+test.for(MODES.flatMap((options) => (['waits', 'is aborted'] as const).map((how) => [options, how] as const)))(
+  'a patient write to a map with %j that %s in an outage: delays no call after it',
+  ([options, how]) =>
+    inOutage(async (store, rack) => {
+      const [map, caller] = [store.map('m', options), new AbortController()]
+      const patient = map.set('k', 1, { timeoutMs: 3_600_000, signal: caller.signal }).then(
+        () => 'done',
+        () => 'failed',
+      )
+      await sleep(10_000)
+      if (how === 'is aborted') caller.abort()
+      await sleep(90_000)
+      rack.heal()
+      await sleep(3_000)
+      expect(await rack.node('b').registered('m')).toEqual(how === 'waits' ? expect.anything() : undefined)
+      await map.set('other', 1, { timeoutMs: 100 })
+      expect(await patient).toBe(how === 'waits' ? 'done' : 'failed')
+    }),
+)
+
+test('a patient write behind a read that runs out of time: outlasts it', () =>
+  withSlowLinks(async (store) => {
+    const map = store.map('m')
+    const [read, write] = [map.get('k'), map.set('k', 1, PATIENT)]
+    await expect(read).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+    await write
+    expect(await map.get('k', PATIENT)).toBe(1)
+  }))
+
+test('steady writes with a timeout to a new map: those that have failed take no memory while the outage lasts', () =>
+  inOutage(async (store) => {
+    const map = store.map('m', { mode: 'ap' })
+    let failed = 0
+    const heapAfter = async (seconds: number): Promise<number> => {
+      for (let second = 0; second < seconds; second++) {
+        for (let at = 0; at < 250; at++) map.set(`key-${second}-${at}`, 1, { timeoutMs: 2_000 }).catch(() => failed++)
+        await sleep(1_000)
+      }
+      collectGarbage()
+      return process.memoryUsage().heapUsed
+    }
+    const [before, after] = [await heapAfter(10), await heapAfter(50)]
+    expect(failed).toBeGreaterThan(14_000)
+    expect(after - before).toBeLessThan(4 * 2 ** 20)
+  }))
+
+test('reads of a new map beside a patient one, in an outage: leave room for the calls of other maps', () =>
+  inOutage(
+    async (store, rack) => {
+      const patient = store.map('m').get('k', { timeoutMs: 3_600_000 })
+      for (let second = 0; second < 100; second++) {
+        const outcomes = await Promise.allSettled([
+          store.map('m').get('k'),
+          store.map('open').get('k', { level: 'one' }),
+        ])
+        expect(outcomes).toMatchObject([{ reason: { code: 'QUORATE_TIMEOUT' } }, { value: 1 }])
+      }
+      rack.heal()
+      expect(await patient).toBeUndefined()
+    },
+    { inFlightMax: 32 },
+  ))
+
+test.for([
+  ['PUT', 'map/m/k?'],
+  ['PUT', 'map/m/k?mode=cp&'],
+  ['PUT', 'kv/m/k?'],
+  ['POST', 'map/m/k?type=counter&'],
+] as const)('%s /%stimeoutMs=60000, whose client leaves in an outage: creates no map after it', ([method, path]) =>
+  inOutage(async (store, rack) => {
+    if (!path.includes('&')) store.map('m', { r: 1, w: 3 })
+    const http = await rack.machine('a').run(() => startHttp({ store }))
+    const sent = rack.machine('a').run(() => request(`${http.url}/${path}timeoutMs=60000`, { method, agent: false }))
+    const errors: Error[] = []
+    sent.on('error', (error) => errors.push(error)).end('{"add":1}')
+    await sleep(1_000)
+    sent.destroy()
+    await sleep(15_000)
     rack.heal()
-    await sleep(3_000)
-    expect(await rack.node('b').registered('m')).toEqual(how === 'waits' ? expect.anything() : undefined)
-    await map.set('other', 1, { timeoutMs: 100 })
-    expect(await patient).toBe(how === 'waits' ? 'done' : 'failed')
+    await sleep(8_000)
+    expect([errors, await rack.node('b').registered('m')]).toMatchObject([[{ code: 'ECONNRESET' }], undefined])
+    await http.close()
   }),
 )
 
