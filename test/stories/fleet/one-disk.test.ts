@@ -100,7 +100,7 @@ test('one of two stops, and its successor is cut off for 9 s: it serves until th
     await sleep(135_000)
     const stopping = rack.stop('b')
     await sleep(1_000)
-    rack.fleet('d', settings).catch(() => {})
+    const starting = rack.fleet('d', settings)
     while (
       !rack
         .node('a')
@@ -112,7 +112,7 @@ test('one of two stops, and its successor is cut off for 9 s: it serves until th
       if (second === 9) rack.heal()
       await Promise.all([rack.node('a').map('carts').set('key-0', 1), sleep(1_000)])
     }
-    await stopping
+    await Promise.all([starting, stopping])
     expect([holdersAt(rack, 'a'), await keysIn(rack.node('d'), 'carts')]).toEqual([2, KEYS])
   }))
 

@@ -306,7 +306,7 @@ test('a merged snapshot that is put back in a later place of its folder, and tak
     rack.heal()
     await sleep(30_000)
     await rack.node('a').mergeSetAside()
-    expect(await keysIn(rack.node('a'), 'carts')).toEqual(expect.arrayContaining([...KEYS]))
+    expect(await keysIn(rack.node('a'), 'carts')).toEqual(KEYS)
   }))
 
 test("the records of another fleet in a member's folder: its start fails, and no key of theirs arrives", () =>
