@@ -7,7 +7,7 @@ import type { RecoveryEpochs } from '../model/membership/recovery-epochs.ts'
 import { isExpired, UNWRITTEN, visibleRevision } from '../model/paxos/register-state.ts'
 import { ABSENT, digestOf } from '../model/records/merge.ts'
 import type { RegisterState } from '../model/records/record.ts'
-import type { ReadRegisterOk } from '../protocol/message.ts'
+import type { ReadRegister, ReadRegisterOk } from '../protocol/message.ts'
 import type { Now, Step } from '../protocol/step.ts'
 import { RegisterRead } from '../registers/register-read.ts'
 import type { RegisterResult } from '../registers/register-write.ts'
@@ -31,7 +31,7 @@ export class PendingRegisterRead implements Pending, RegisterResult {
   answered: PositionSet = 0
   receipt!: Receipt
   /** By position, until the call ends. */
-  answers: (ReadRegisterOk | undefined)[] = []
+  answers: (ReadRegisterOk | undefined)[] = NO_ANSWERS
   state: RegisterState = UNWRITTEN
   /** As in `RegisterReadPlan`. */
   pauseFraction = 0
@@ -57,6 +57,32 @@ export class PendingRegisterRead implements Pending, RegisterResult {
   }
 }
 
+/** A class, since V8 would pretenure a literal: the requests of a burst are all alive at once (api/keyspaces/ap-calls.ts). */
+class ReadRequest implements ReadRegister {
+  readonly kind = 'read-register'
+  readonly id: number
+  readonly round = 0
+  readonly keyspace: number
+  readonly key: string
+  readonly recoveryEpochs: RecoveryEpochs
+  readonly digest: boolean
+  readonly held: number | undefined
+
+  constructor(
+    { keyspace, recoveryEpochs, digest }: Pick<ReadRegister, 'keyspace' | 'recoveryEpochs' | 'digest'>,
+    id: number,
+    key: string,
+    held: number | undefined,
+  ) {
+    this.id = id
+    this.keyspace = keyspace
+    this.key = key
+    this.recoveryEpochs = recoveryEpochs
+    this.digest = digest
+    this.held = held
+  }
+}
+
 export class RegisterBatch extends Batch<PendingRegisterRead> {
   /** The recovery epochs under which the acceptors are asked. */
   readonly #recoveryEpochs: RecoveryEpochs = this.route.view.recoveryEpochs
@@ -79,17 +105,9 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
         held ??= this.calls.map(({ key }) =>
           isNearestLocal ? digestOf(readLocal(keyspace, key, now) ?? undefined) : ABSENT,
         )
+      const common = { keyspace, recoveryEpochs, digest: replica > 0 }
       this.calls.forEach(({ key }, index) => {
-        step.send(to, {
-          kind: 'read-register',
-          id: this.id + index,
-          round: 0,
-          keyspace,
-          key,
-          recoveryEpochs,
-          digest: replica > 0,
-          held: isFar ? held?.[index] : undefined,
-        })
+        step.send(to, new ReadRequest(common, this.id + index, key, isFar ? held?.[index] : undefined))
       })
     })
     this.asked(this.calls, 0, now, step)
@@ -108,6 +126,8 @@ export class RegisterBatch extends Batch<PendingRegisterRead> {
     if (answered === pending.answered) return true
     if (answered !== pending.route.asked) {
       pending.answered = answered
+      // V8 would pretenure a literal, and each dead one would keep its answers alive.
+      if (pending.answers === NO_ANSWERS) pending.answers = NO_ANSWERS.slice()
       pending.answers[position] = answer
       return true
     }
