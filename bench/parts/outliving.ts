@@ -4,8 +4,11 @@
  * V8 allocates literals among old objects once many of a kind were alive at a collection, as those of calls that begin in one
  * burst are, and each then keeps all that it refers to. Processes to which that had happened took three times as long for a
  * read as others.
+ *
+ * The figure is the growth of the old space. The heap profiler cannot give it: to that, each young object that a full collection
+ * happens to free looks like an old one.
  */
-import { Session, type HeapProfiler } from 'node:inspector/promises'
+import { GCProfiler, getHeapSpaceStatistics, type HeapSpaceStatistics } from 'node:v8'
 import { startCluster } from '../../src/tools/bench/harness/cluster.ts'
 import { goalRow, type Row } from '../../src/tools/bench/report/section.ts'
 import { fill, getOf, IN_FLIGHT, keyAt, keyFor, lwwOf, putOf, VALUE } from '../harness/cells.ts'
@@ -14,12 +17,10 @@ import { bytes } from '../harness/units.ts'
 
 const BURSTS = 30
 const BURST = 4_000
-/** Young objects that no collection has seen at the end count as well, so the calls are as many on every machine. */
 const CALLS = 150_000
-/** One object in so many bytes is sampled. */
-const INTERVAL = 4_096
 /** Of a call that ends well, next to nothing is left. */
-const BOUND = 4
+const BOUND = 3
+const OLD = 'old_space'
 
 export async function outliving(): Promise<Row[]> {
   const cluster = await startCluster({ storage: 'memory' })
@@ -46,29 +47,32 @@ async function rowOf(name: string, operation: Operation): Promise<Row> {
   for (let burst = 0; burst < BURSTS; burst++) {
     await Promise.all(Array.from({ length: BURST }, (_, index) => operation(index % IN_FLIGHT, burst)))
   }
-  const session = new Session()
-  session.connect()
-  try {
-    await session.post('HeapProfiler.startSampling', {
-      samplingInterval: INTERVAL,
-      includeObjectsCollectedByMajorGC: true,
-    })
-    await countdown((index) => operation(index, 0), { count: CALLS, inFlight: IN_FLIGHT })
-    const { profile } = await session.post('HeapProfiler.stopSampling')
-    const value = sizeOf(profile.head) / CALLS
-    const against = keyAt(0).length + VALUE.length
-    return goalRow({
-      name: `bytes that outlive a ${name}, against its record`,
-      measured: bytes(Math.round(value)),
-      against: bytes(against),
-      goal: { ratio: value / against, relation: 'at most', bound: BOUND },
-      figures: { value, against },
-    })
-  } finally {
-    session.disconnect()
-  }
+  const calls = () => countdown((index) => operation(index, 0), { count: CALLS, inFlight: IN_FLIGHT })
+  const value = (await oldBytesOf(calls)) / CALLS
+  const against = keyAt(0).length + VALUE.length
+  return goalRow({
+    name: `bytes that outlive a ${name}, against its record`,
+    measured: bytes(Math.round(value)),
+    against: bytes(against),
+    goal: { ratio: value / against, relation: 'at most', bound: BOUND },
+    figures: { value, against },
+  })
 }
 
-function sizeOf({ selfSize, children }: HeapProfiler.SamplingHeapProfileNode): number {
-  return children.reduce((sum, child) => sum + sizeOf(child), selfSize)
+/** The bytes that enter the old space during the work, also those that a full collection has freed again. */
+async function oldBytesOf(work: () => Promise<void>): Promise<number> {
+  const usedNow = (): number =>
+    getHeapSpaceStatistics().find((space) => space.space_name === OLD)?.space_used_size ?? NaN
+  const usedIn = (spaces: readonly HeapSpaceStatistics[]): number =>
+    spaces.find((space) => space.spaceName === OLD)?.spaceUsedSize ?? NaN
+  using profiler = new GCProfiler()
+  profiler.start()
+  const before = usedNow()
+  await work()
+  let entered = usedNow() - before
+  for (const { gcType, beforeGC, afterGC } of profiler.stop().statistics) {
+    if (gcType === 'MarkSweepCompact')
+      entered += usedIn(beforeGC.heapSpaceStatistics) - usedIn(afterGC.heapSpaceStatistics)
+  }
+  return entered
 }
