@@ -63,7 +63,7 @@ export class OpeningDeadline {
   async #repeat<T>(step: Step<T>, startedAtMs: number, failure: unknown): Promise<T> {
     const calls = [...this.#waiting].filter((call) => prolongs(call, startedAtMs))
     const leftMs = calls.reduce((most, call) => Math.max(most, timeLeftOf(call)), 0)
-    if (!isTimeout(failure) || leftMs < 1) throw failure
+    if (!(failure instanceof QuorateError) || failure.code !== 'QUORATE_TIMEOUT' || leftMs < 1) throw failure
     const repeat = { startedAtMs, failure, controller: new AbortController(), calls: calls.length }
     const { signal } = repeat.controller
     this.#repeats.add(repeat)
@@ -78,10 +78,6 @@ function prolongs(call: WaitingCall, stepStartedAtMs: number): boolean {
 }
 
 /** The time that a step has, if it is to end before the call does. */
-export function timeLeftOf({ startedAtMs, timeoutMs }: WaitingCall): number {
+function timeLeftOf({ startedAtMs, timeoutMs }: WaitingCall): number {
   return Math.floor(startedAtMs + timeoutMs - REGISTRATION_LAG_MS - performance.now())
-}
-
-export function isTimeout(error: unknown): error is QuorateError {
-  return error instanceof QuorateError && error.code === 'QUORATE_TIMEOUT'
 }

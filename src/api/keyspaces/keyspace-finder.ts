@@ -2,17 +2,16 @@
  * Looks for the keyspace of a handle that names no registered option, since its reads must not create one.
  *
  * A look-up costs what the read would: one round trip to as many voters as its level suggests. Reads that begin at the same moment
- * share one. A read with `maxStaleMs` can take the answer of an earlier one, and one with a long `timeoutMs` looks again by itself.
+ * share one, and only they can prolong it. A read with `maxStaleMs` can take the answer of an earlier one.
  */
-import { checkTimeout } from '../../core/model/options/options.ts'
 import { plainLevel, type Level } from '../../core/model/quorum/level.ts'
 import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { inBackground } from '../../runtime/async-context.ts'
-import { checkSignal } from '../../runtime/system/abort-signals.ts'
+import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { clearTimeout, performance, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
 import type { CallOptions } from '../calls/call-options.ts'
-import { isTimeout, timeLeftOf } from '../calls/opening-deadline.ts'
+import { OpeningDeadline } from '../calls/opening-deadline.ts'
 
 /** What a read says about the answer that it needs. */
 export interface Looking extends CallOptions {
@@ -21,7 +20,12 @@ export interface Looking extends CallOptions {
 }
 
 type AbsentAt = OpenCall['absentAt']
-type LookUp = (absentAt: AbsentAt, limits: CallOptions) => Promise<Receipt | undefined>
+type LookUp = (absentAt: AbsentAt, deadline: OpeningDeadline) => Promise<Receipt | undefined>
+
+interface SharedLookUp {
+  readonly absence: Promise<Receipt | undefined>
+  readonly deadline: OpeningDeadline
+}
 
 /** The pauses between the look-ups of watchers double from the first to the second. */
 const PAUSE_MS_MIN = 25
@@ -30,7 +34,7 @@ const PAUSE_MS_MAX = 400
 export class KeyspaceFinder {
   readonly #lookUp: LookUp
   /** The look-ups that have begun since the last microtask. */
-  readonly #begun = new Map<AbsentAt, Promise<Receipt | undefined>>()
+  readonly #begun = new Map<AbsentAt, SharedLookUp>()
   /** The last time that a majority knew no such keyspace. */
   #last: { readonly absence: Receipt; readonly beganAtMs: number } | undefined
   #creations = 0
@@ -44,24 +48,24 @@ export class KeyspaceFinder {
   }
 
   /** Resolves as `lookUp` does. */
-  absence({ level, maxStaleMs = 0, timeoutMs = 0, signal }: Looking): Promise<Receipt | undefined> {
+  absence({ level, maxStaleMs = 0, timeoutMs, signal }: Looking): Promise<Receipt | undefined> {
     const last = this.#last
     const staleMs = last === undefined ? Infinity : performance.now() - last.beganAtMs
     if (staleMs < maxStaleMs) return Promise.resolve(last?.absence.shared({ staleMs, waitedMs: 0 }))
-    const absentAt = this.#absentAt(plainLevel(level))
-    const call = { startedAtMs: performance.now(), timeoutMs }
-    const again = async (error: unknown): Promise<Receipt | undefined> => {
-      const leftMs = timeLeftOf(call)
-      if (!isTimeout(error) || !(leftMs >= 1)) throw error
-      return this.#run(absentAt, { timeoutMs: checkTimeout(leftMs), signal: checkSignal(signal) }).catch(again)
-    }
-    return this.#shared(absentAt).catch(again)
+    const { absence, deadline } = this.#shared(this.#absentAt(plainLevel(level)))
+    if (timeoutMs === undefined || signal?.aborted === true) return absence
+    const leave = deadline.extend(timeoutMs)
+    const unlisten = signal && onAbort(signal, leave)
+    if (unlisten !== undefined) absence.then(unlisten, unlisten)
+    return absence
   }
 
-  #shared(absentAt: AbsentAt): Promise<Receipt | undefined> {
-    let lookUp = this.#begun.get(absentAt)
-    if (lookUp !== undefined) return lookUp
-    this.#begun.set(absentAt, (lookUp = inBackground(() => this.#run(absentAt, {}))))
+  #shared(absentAt: AbsentAt): SharedLookUp {
+    const begun = this.#begun.get(absentAt)
+    if (begun !== undefined) return begun
+    const deadline = new OpeningDeadline()
+    const lookUp = { absence: inBackground(() => this.#run(absentAt, deadline)), deadline }
+    this.#begun.set(absentAt, lookUp)
     queueMicrotask(() => this.#begun.delete(absentAt))
     return lookUp
   }
@@ -96,9 +100,9 @@ export class KeyspaceFinder {
     this.#wake?.()
   }
 
-  async #run(absentAt: AbsentAt, limits: CallOptions): Promise<Receipt | undefined> {
+  async #run(absentAt: AbsentAt, deadline: OpeningDeadline): Promise<Receipt | undefined> {
     const [beganAtMs, creations] = [performance.now(), this.#creations]
-    const absence = await this.#lookUp(absentAt, limits)
+    const absence = await this.#lookUp(absentAt, deadline)
     if (creations === this.#creations && absence?.strict !== false) this.#last = absence && { absence, beganAtMs }
     return absence
   }

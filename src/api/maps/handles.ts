@@ -637,14 +637,16 @@ export class KeyspaceHandles {
     request: Request,
     opening: Opening,
     absentAt: OpenCall['absentAt'],
-    { timeoutMs = this.#openingMsOf(request), signal }: CallOptions,
+    deadline: OpeningDeadline,
   ): Promise<Receipt | undefined> {
-    const call = { timeoutMs, name: request.name, definition: undefined, named: request.named, absentAt }
     const refused = (error: unknown): never => {
       this.held.failed(request, error)
       throw error
     }
-    const result = opening.opening === undefined ? await this.#ask(call, signal).catch(refused) : undefined
+    const result =
+      opening.opening === undefined
+        ? await this.#register(request, undefined, { absentAt, deadline }).catch(refused)
+        : undefined
     if (result?.absence === undefined) await this.#open(request, opening, result?.definition)
     return result?.absence
   }
@@ -712,16 +714,18 @@ export class KeyspaceHandles {
     }
   }
 
-  #register(request: Request, definition: KeyspaceDefinition | undefined): Promise<OpenResult> {
-    const { name, named } = request
+  /** @param lookUp for the look-up of reads, which later calls do not share */
+  #register(
+    request: Request,
+    definition: KeyspaceDefinition | undefined,
+    lookUp?: Pick<OpenCall, 'absentAt'> & { readonly deadline: OpeningDeadline },
+  ): Promise<OpenResult> {
+    const { name, named, local } = request
+    const { absentAt, deadline = this.#openingsOf(name).deadline } = lookUp ?? {}
     const ask = (timeoutMs: number, signal?: AbortSignal): Promise<OpenResult> =>
-      this.#ask({ timeoutMs, name, definition, named }, signal)
-    return this.#openingsOf(name).deadline.run(ask, this.#openingMsOf(request))
-  }
-
-  /** A short timeout of the handle is meant for calls, which take fewer round trips than a registration. */
-  #openingMsOf({ local }: Request): number {
-    return Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs)
+      this.#ask({ timeoutMs, name, definition, named, absentAt }, signal)
+    // A short timeout of the handle is meant for calls, which take fewer round trips than a registration.
+    return deadline.run(ask, Math.max(local.timeoutMs ?? 0, this.#parts.limits.timeoutMs))
   }
 
   #ask(call: Omit<OpenCall, 'kind' | 'tag'>, signal?: AbortSignal): Promise<OpenResult> {

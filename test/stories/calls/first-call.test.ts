@@ -150,6 +150,31 @@ test('reads of a new map beside a patient one, in an outage: leave room for the 
     { inFlightMax: 32 },
   ))
 
+test('a burst of patient reads of a new map, in an outage: shares one look-up to its end', () =>
+  inOutage(
+    async (store, rack) => {
+      const reads = Promise.all(Array.from({ length: 100 }, (_, at) => store.map('m').get(`key-${at}`, PATIENT)))
+      await sleep(7_000)
+      expect(await store.map('open').get('k', { level: 'one' })).toBe(1)
+      rack.heal()
+      expect(new Set(await reads)).toEqual(new Set([undefined]))
+    },
+    { inFlightMax: 32 },
+  ))
+
+test('a patient read that is aborted in an outage: the write behind it does not count as aborted', () =>
+  inOutage(async (store) => {
+    const [map, caller] = [store.map('m'), new AbortController()]
+    const read = map.get('k', { ...PATIENT, signal: caller.signal })
+    await sleep(8_000)
+    const outcomes = Promise.allSettled([read, map.set('other', 1)])
+    caller.abort()
+    expect(await outcomes).toMatchObject([
+      { reason: { code: 'QUORATE_ABORTED' } },
+      { reason: { code: 'QUORATE_TIMEOUT', retry: 'safe' } },
+    ])
+  }))
+
 test.for([
   ['PUT', 'map/m/k?'],
   ['PUT', 'map/m/k?mode=cp&'],
