@@ -117,8 +117,10 @@ async function formOf(head: string, titles: Titles, isDump: boolean): Promise<Cs
 async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {
   const rows: Row[] = []
   const whole = head.slice(0, Math.max(head.lastIndexOf('\n'), head.lastIndexOf('\r')) + 1) || head
+  // In small pieces, so that the parser stops soon after the rows that are needed.
+  const pieces = whole.match(/.{1,4096}/gsu) ?? []
   try {
-    for await (const batch of rowsOf([whole], form, Infinity)) {
+    for await (const batch of rowsOf(pieces, form, Infinity)) {
       rows.push(...batch.slice(0, ROWS_ABOVE - rows.length))
       if (rows.length === ROWS_ABOVE) break
     }

@@ -345,7 +345,7 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
     words: [',', ';', '"', '""', '\n', '\r', ' ', '1', '.', "'", 'a,'],
     nestings: JSON_TEXT.nestings,
     bytesMax: 2 ** 18,
-    // The first piece is parsed once for each delimiter.
+    // csv-parse makes an error for each row of another width, and a whole piece is parsed before its first row is refused.
     searchMs: 500,
     parse: imported([]),
   },
