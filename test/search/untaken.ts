@@ -45,9 +45,14 @@ const REASONS: Readonly<Record<string, readonly RegExp[]>> = {
     [/#showsLostWrite|return "conflict"|=== "conflict"/],
   'A drop, a move or a delete has to overtake one message or page. It then leaves the record as it is.': [
     /mergeOffered: if \(definition\d* === void 0|does not know the keyspace|the key has moved|replies\.length === 0/,
-    /#heldMs: if \(digest !== 0|#offer: if \(this\.#pass !== pass|drop: if \(bytes === 0/,
+    /#heldMs: if \((?:digest !== 0|definition\d* === void 0)|#offer: if \(this\.#pass !== pass|drop: if \(bytes === 0/,
     /#free: if \((?:record\d* === void 0|proofs\.upToMs === -Infinity)/,
     /expired-registers.ts tick: if \(definition\d* === void 0/,
+  ],
+  'A hint has to be hours old by the clock of its holder, or over a limit. The write is then refused, and nothing is stored.':
+    [/hint-too-old|hint-store.ts store: if \(wrong|record-merger.ts merge: if \(refusal\d* !== void 0/],
+  'An offer has to reach a replica that cannot take it now. The sender then keeps its copy.': [
+    /offer-receiver.ts answer: if \(closed/,
   ],
   'A repair has to overtake the write that it copies. It only chooses the answer to that write.': [
     /besideOf: return earlier/,
