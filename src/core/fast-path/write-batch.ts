@@ -14,17 +14,6 @@ interface Sending extends Pick<WriteMany, 'asksBeside'> {
   readonly hedgeMsMin: number
 }
 
-/** Neither an entry nor their list is a literal. V8 would pretenure it, and keep its records alive (api/keyspaces/ap-calls.ts). */
-class WriteEntry {
-  readonly key: string
-  readonly record: StoredRecord
-
-  constructor(key: string, record: StoredRecord) {
-    this.key = key
-    this.record = record
-  }
-}
-
 export abstract class WriteBatch<Call extends PendingWrite> extends Batch<Call> {
   /** Indexes of the calls whose records wait for `send`. */
   protected unsent: number[] = []
@@ -40,11 +29,11 @@ export abstract class WriteBatch<Call extends PendingWrite> extends Batch<Call> 
     this.unsent = []
     for (let start = 0; start < unsent.length;) {
       const first = unsent[start] as number
-      const entries = Array.of<WriteEntry>()
+      const entries: WriteMany['entries'][number][] = []
       for (let bytes = 0; unsent[start] === first + entries.length && bytes < BATCH_BYTES; start++) {
         const { key, record } = this.calls[first + entries.length] as Call
         bytes += sizeOf(entries.at(-1)?.record)
-        entries.push(new WriteEntry(key, record as StoredRecord))
+        entries.push({ key, record: record as StoredRecord })
       }
       const calls = this.calls.slice(first, first + entries.length)
       for (const to of replicas) {
