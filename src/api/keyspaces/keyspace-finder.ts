@@ -8,9 +8,8 @@ import { plainLevel, type Level } from '../../core/model/quorum/level.ts'
 import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { inBackground } from '../../runtime/async-context.ts'
-import { onAbort } from '../../runtime/system/abort-signals.ts'
 import { clearTimeout, performance, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
-import type { CallOptions } from '../calls/call-options.ts'
+import { within, type CallOptions, type DefaultTimeouts } from '../calls/call-options.ts'
 import { OpeningDeadline } from '../calls/opening-deadline.ts'
 
 /** What a read says about the answer that it needs. */
@@ -33,6 +32,7 @@ const PAUSE_MS_MAX = 400
 
 export class KeyspaceFinder {
   readonly #lookUp: LookUp
+  readonly #timeouts: DefaultTimeouts
   /** The look-ups that have begun since the last microtask. */
   readonly #begun = new Map<AbsentAt, SharedLookUp>()
   /** The last time that a majority knew no such keyspace. */
@@ -43,21 +43,18 @@ export class KeyspaceFinder {
   #wake: (() => void) | undefined
 
   /** @param lookUp opens the keyspace if it is registered, and otherwise resolves to the receipt of its absence */
-  constructor(lookUp: LookUp) {
+  constructor(lookUp: LookUp, timeouts: DefaultTimeouts) {
     this.#lookUp = lookUp
+    this.#timeouts = timeouts
   }
 
-  /** Resolves as `lookUp` does. */
+  /** Resolves as `lookUp` does, or fails when this read stops waiting. */
   absence({ level, maxStaleMs = 0, timeoutMs, signal }: Looking): Promise<Receipt | undefined> {
     const last = this.#last
     const staleMs = last === undefined ? Infinity : performance.now() - last.beganAtMs
     if (staleMs < maxStaleMs) return Promise.resolve(last?.absence.shared({ staleMs, waitedMs: 0 }))
     const { absence, deadline } = this.#shared(this.#absentAt(plainLevel(level)))
-    if (timeoutMs === undefined || signal?.aborted === true) return absence
-    const leave = deadline.extend(timeoutMs)
-    const unlisten = signal && onAbort(signal, leave)
-    if (unlisten !== undefined) absence.then(unlisten, unlisten)
-    return absence
+    return within(absence, { timeoutMs, signal }, { ...this.#timeouts, opening: deadline })
   }
 
   #shared(absentAt: AbsentAt): SharedLookUp {

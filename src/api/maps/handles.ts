@@ -422,13 +422,14 @@ export class KeyspaceHandles {
     let asked: Promise<MapBackend<V>> | undefined
     /** The last read that looks for the keyspace. A write does not overtake it. */
     let looking: Promise<unknown> | undefined
-    /** A write with a timeout of its own outlasts that read. */
-    const unlessAwaited = (error: unknown): void => {
-      if (!this.#openingsOf(request.name).deadline.isAwaited) throw error
+    /** A write shares the failure of that read only if the replicas have caused it, and no call has a timeout of its own. */
+    const shareFailure = (error: unknown): void => {
+      const isOfReplicas = error instanceof QuorateError && error.required !== undefined
+      if (isOfReplicas && !this.#openingsOf(request.name).deadline.isAwaited) throw error
     }
     const open = async (): Promise<MapBackend<V>> => {
       try {
-        if (looking !== undefined) await looking.catch(unlessAwaited)
+        if (looking !== undefined) await looking.catch(shareFailure)
         const opening = this.#config(request)
         await opening.open()
         return (known = backendOf((config = opening)))
@@ -561,7 +562,10 @@ export class KeyspaceHandles {
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined
-        : (opening.finder ??= new KeyspaceFinder((...asked) => this.#lookUp(request, opening, ...asked))),
+        : (opening.finder ??= new KeyspaceFinder(
+            (...asked) => this.#lookUp(request, opening, ...asked),
+            this.#timeoutsOf(request),
+          )),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, gate.system.monotonicMs()),
     }
   }

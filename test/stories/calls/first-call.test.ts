@@ -162,18 +162,75 @@ test('a burst of patient reads of a new map, in an outage: shares one look-up to
     { inFlightMax: 32 },
   ))
 
-test('a patient read that is aborted in an outage: the write behind it does not count as aborted', () =>
-  inOutage(async (store) => {
+test('a patient read that is aborted in an outage: the write behind it keeps its own time', () =>
+  inOutage(async (store, rack) => {
     const [map, caller] = [store.map('m'), new AbortController()]
     const read = map.get('k', { ...PATIENT, signal: caller.signal })
     await sleep(8_000)
     const outcomes = Promise.allSettled([read, map.set('other', 1)])
     caller.abort()
-    expect(await outcomes).toMatchObject([
-      { reason: { code: 'QUORATE_ABORTED' } },
-      { reason: { code: 'QUORATE_TIMEOUT', retry: 'safe' } },
+    await sleep(500)
+    rack.heal()
+    expect(await outcomes).toMatchObject([{ reason: { code: 'QUORATE_ABORTED' } }, { status: 'fulfilled' }])
+  }))
+
+test('a first read with too short a timeout: the write behind it succeeds', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await sleep(3_000)
+    rack.delay('bc', 'a', 50)
+    const map = rack.node('a').map('m')
+    expect(await Promise.allSettled([map.get('k', { timeoutMs: 10 }), map.set('k', 1)])).toMatchObject([
+      { reason: { code: 'QUORATE_TIMEOUT' } },
+      { status: 'fulfilled' },
     ])
   }))
+
+/** The members that `checkSignal` asks of a polyfill. */
+function polyfillOf(signal: AbortSignal): AbortSignal {
+  return {
+    get aborted() {
+      return signal.aborted
+    },
+    addEventListener: signal.addEventListener.bind(signal),
+    removeEventListener: signal.removeEventListener.bind(signal),
+  } as AbortSignal
+}
+
+test.for(['beside a read that times out', 'by a polyfill'] as const)(
+  'patient reads that are aborted %s, in an outage: leave no look-up behind',
+  (how) =>
+    inOutage(
+      async (store) => {
+        const [map, caller] = [store.map('m'), new AbortController()]
+        const signal = how === 'by a polyfill' ? polyfillOf(caller.signal) : caller.signal
+        for (let turn = 0; turn < 40; turn++) {
+          if (how !== 'by a polyfill') map.get('k', { timeoutMs: 1_000 }).catch(() => {})
+          map.get('k', { timeoutMs: 3_600_000, signal }).catch(() => {})
+          await sleep(10)
+        }
+        await sleep(8_000)
+        caller.abort()
+        await sleep(1_000)
+        expect(await store.map('open').get('k', { level: 'one' })).toBe(1)
+      },
+      { inFlightMax: 32 },
+    ),
+)
+
+test.for([
+  ['get', (store: Store) => store.map('m').get('k')],
+  ['watch', (store: Store) => store.map('m').watch().next()],
+] as const)('%s beside a patient read, in an outage: fails in the usual time, and names the replicas', ([, call]) =>
+  inOutage(async (store, rack) => {
+    const startedAtMs = performance.now()
+    const [plain, patient] = [call(store), store.map('m').get('k', PATIENT)]
+    await expect(plain).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', required: 2 })
+    expect(performance.now() - startedAtMs).toBeLessThan(5_100)
+    rack.heal()
+    expect(await patient).toBeUndefined()
+  }),
+)
 
 test.for([
   ['PUT', 'map/m/k?'],
