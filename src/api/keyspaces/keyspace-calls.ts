@@ -25,7 +25,7 @@ import type { CallGate } from '../../runtime/calls/call-gate.ts'
 import { checkKey } from '../calls/key-text.ts'
 import { called, PassThrough, start } from '../calls/tickets.ts'
 import type { WriteOrder } from '../calls/write-order.ts'
-import type { Looking } from './keyspace-finder.ts'
+import type { Looking, SharedLookUp } from './keyspace-finder.ts'
 import { withRepairs } from './page-reads.ts'
 import type { Session } from './session.ts'
 import { SessionReads } from './session-reads.ts'
@@ -61,7 +61,7 @@ export interface KeyspaceConfig {
 
 /** As in keyspace-finder.ts. */
 export interface Finder {
-  absence(looking: Looking): Promise<Receipt | undefined>
+  find(looking: Looking): SharedLookUp
   pause(): Promise<void>
 }
 
@@ -77,9 +77,11 @@ export function absenceOf(
   options: GetOptions,
 ): Promise<Receipt | undefined> | undefined {
   if (finder === undefined || opened() !== undefined) return undefined
-  const { maxStaleMs, timeoutMs, signal } = options
-  const looking = { level: levelIn(options), maxStaleMs, timeoutMs, signal }
-  return within(finder.absence(lookingOf(session, name, looking)), options, timeouts)
+  const looking = { level: levelIn(options), maxStaleMs: options.maxStaleMs }
+  const { absence, deadline } = finder.find(lookingOf(session, name, looking))
+  const looked = deadline === undefined ? absence : within(absence, options, { ...timeouts, opening: deadline })
+  // The look-up can in turn wait for the opening of a write.
+  return within(looked, options, timeouts)
 }
 
 /** A session takes no earlier answer, and no weak one if it has seen keys of the keyspace. */

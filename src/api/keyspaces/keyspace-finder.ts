@@ -9,7 +9,7 @@ import type { OpenCall } from '../../core/requests/coordinator-calls.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
 import { inBackground } from '../../runtime/async-context.ts'
 import { clearTimeout, performance, queueMicrotask, setTimeout } from '../../runtime/system/timers.ts'
-import { within, type CallOptions, type DefaultTimeouts } from '../calls/call-options.ts'
+import type { CallOptions } from '../calls/call-options.ts'
 import { OpeningDeadline } from '../calls/opening-deadline.ts'
 
 /** What a read says about the answer that it needs. */
@@ -21,9 +21,11 @@ export interface Looking extends CallOptions {
 type AbsentAt = OpenCall['absentAt']
 type LookUp = (absentAt: AbsentAt, deadline: OpeningDeadline) => Promise<Receipt | undefined>
 
-interface SharedLookUp {
+export interface SharedLookUp {
+  /** Resolves as `lookUp` does. */
   readonly absence: Promise<Receipt | undefined>
-  readonly deadline: OpeningDeadline
+  /** A read prolongs the look-up by waiting `within` this. An earlier answer has none. */
+  readonly deadline?: OpeningDeadline
 }
 
 /** The pauses between the look-ups of watchers double from the first to the second. */
@@ -32,7 +34,6 @@ const PAUSE_MS_MAX = 400
 
 export class KeyspaceFinder {
   readonly #lookUp: LookUp
-  readonly #timeouts: DefaultTimeouts
   /** The look-ups that have begun since the last microtask. */
   readonly #begun = new Map<AbsentAt, SharedLookUp>()
   /** The last time that a majority knew no such keyspace. */
@@ -43,21 +44,15 @@ export class KeyspaceFinder {
   #wake: (() => void) | undefined
 
   /** @param lookUp opens the keyspace if it is registered, and otherwise resolves to the receipt of its absence */
-  constructor(lookUp: LookUp, timeouts: DefaultTimeouts) {
+  constructor(lookUp: LookUp) {
     this.#lookUp = lookUp
-    this.#timeouts = timeouts
   }
 
-  /** Resolves as `lookUp` does, or fails when this read stops waiting. */
-  absence({ level, maxStaleMs = 0, timeoutMs, signal }: Looking): Promise<Receipt | undefined> {
+  find({ level, maxStaleMs = 0 }: Looking): SharedLookUp {
     const last = this.#last
     const staleMs = last === undefined ? Infinity : performance.now() - last.beganAtMs
-    if (staleMs < maxStaleMs) return Promise.resolve(last?.absence.shared({ staleMs, waitedMs: 0 }))
-    const { absence, deadline } = this.#shared(this.#absentAt(plainLevel(level)))
-    return within(absence, { timeoutMs, signal }, { ...this.#timeouts, opening: deadline })
-  }
-
-  #shared(absentAt: AbsentAt): SharedLookUp {
+    if (staleMs < maxStaleMs) return { absence: Promise.resolve(last?.absence.shared({ staleMs, waitedMs: 0 })) }
+    const absentAt = this.#absentAt(plainLevel(level))
     const begun = this.#begun.get(absentAt)
     if (begun !== undefined) return begun
     const deadline = new OpeningDeadline()

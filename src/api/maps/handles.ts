@@ -45,6 +45,7 @@ import {
   type ApHandleOptions,
   type CallDefaults,
   type DefaultTimeouts,
+  within,
   type CallOptions,
 } from '../calls/call-options.ts'
 import { handleLevelsOf, inApMap, OWN_QUORUMS, type HandleLevels } from '../calls/handle-levels.ts'
@@ -73,7 +74,7 @@ import { MapMemory } from './map-memory.ts'
 import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
 import { typedKeyspace, type TypedKeyspaces } from './typed-keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import { KeyspaceFinder, type Looking } from '../keyspaces/keyspace-finder.ts'
+import { KeyspaceFinder, type Looking, type SharedLookUp } from '../keyspaces/keyspace-finder.ts'
 import { WriteContexts } from './write-contexts.ts'
 
 export type AnyTyped<V> = TypedKeyspaces<V>[Datatype]
@@ -420,16 +421,15 @@ export class KeyspaceHandles {
     }
     let known = config && backendOf(config)
     let asked: Promise<MapBackend<V>> | undefined
-    /** The last read that looks for the keyspace. A write does not overtake it. */
-    let looking: Promise<unknown> | undefined
-    /** A write shares the failure of that read only if the replicas have caused it, and no call has a timeout of its own. */
-    const shareFailure = (error: unknown): void => {
-      const isOfReplicas = error instanceof QuorateError && error.required !== undefined
-      if (isOfReplicas && !this.#openingsOf(request.name).deadline.isAwaited) throw error
+    /** The last read that looks for the keyspace. A write does not overtake it, unless it has outlasted the usual time. */
+    let looking: { readonly ended: Promise<unknown>; readonly deadline: OpeningDeadline | undefined } | undefined
+    /** A write with a timeout of its own outlasts that read. */
+    const unlessAwaited = (error: unknown): void => {
+      if (!this.#openingsOf(request.name).deadline.isAwaited) throw error
     }
     const open = async (): Promise<MapBackend<V>> => {
       try {
-        if (looking !== undefined) await looking.catch(shareFailure)
+        if (looking !== undefined && looking.deadline?.failure === undefined) await looking.ended.catch(unlessAwaited)
         const opening = this.#config(request)
         await opening.open()
         return (known = backendOf((config = opening)))
@@ -443,9 +443,9 @@ export class KeyspaceHandles {
       return isOpen ? (known = backendOf((config = this.#config(request)))) : undefined
     }
     const get = (): MapBackend<V> | Promise<MapBackend<V>> => find() ?? (asked = inBackground(open))
-    const look = async (asking: Looking): Promise<MapBackend<V>> => {
-      const found = this.#config(request)
-      const absence = found.opened() === undefined ? await found.finder?.absence(asking) : undefined
+    /** Goes on when the read has stopped waiting, since it may have to create the keyspace. */
+    const look = async (found: CpKeyspaceConfig, lookUp: SharedLookUp | undefined): Promise<MapBackend<V>> => {
+      const absence = lookUp && (await lookUp.absence)
       if (absence !== undefined && !(await this.#createsFor(request, own.levels, absence)))
         return this.#apMap(absent(found, absence), own)
       return known ?? (asked === undefined ? (known = backendOf((config = found))) : backendOf(found))
@@ -453,10 +453,14 @@ export class KeyspaceHandles {
     const reader: SharedBackend<V>['reader'] = (asking) => {
       const found = namesOptions(request) ? get() : find()
       if (found !== undefined) return found
-      const looked = (looking = inBackground(() => look(asking)))
-      const forget = (): void => void (looking === looked && (looking = undefined))
-      looked.then(forget, forget)
-      return looked
+      const unopened = this.#config(request)
+      const lookUp = unopened.opened() === undefined ? unopened.finder?.find(asking) : undefined
+      const looked = inBackground(() => look(unopened, lookUp))
+      const read = within(looked, asking, { ...unopened.timeouts, opening: lookUp?.deadline })
+      const last = (looking = { ended: Promise.allSettled([read]).then(() => looked), deadline: lookUp?.deadline })
+      const forget = (): void => void (looking === last && (looking = undefined))
+      last.ended.then(forget, forget)
+      return read
     }
     const isOpen = (): boolean => !(find() instanceof Promise) && config?.opened() !== undefined
     const check = (): Promise<unknown> | undefined => (adopts && isOpen() ? this.registered(request.name) : undefined)
@@ -562,10 +566,7 @@ export class KeyspaceHandles {
       checkLevel: (key, level) => this.#checkLevel(request, key, level),
       finder: namesOptions(request)
         ? undefined
-        : (opening.finder ??= new KeyspaceFinder(
-            (...asked) => this.#lookUp(request, opening, ...asked),
-            this.#timeoutsOf(request),
-          )),
+        : (opening.finder ??= new KeyspaceFinder((...asked) => this.#lookUp(request, opening, ...asked))),
       leader: () => opening.opened && coordinator.leaders.leader(opening.opened, gate.system.monotonicMs()),
     }
   }
@@ -782,7 +783,7 @@ function leavesQuorumsOpen({ named: { mode, n, read, write, sloppy } }: Request,
 
 /** The keyspace as one read has found it: absent. */
 function absent(config: KeyspaceConfig, absence: Receipt): KeyspaceConfig {
-  const finder = { absence: async () => absence, pause: async () => config.finder?.pause() }
+  const finder = { find: () => ({ absence: Promise.resolve(absence) }), pause: async () => config.finder?.pause() }
   return { ...config, opened: () => undefined, finder }
 }
 

@@ -186,6 +186,33 @@ test('a first read with too short a timeout: the write behind it succeeds', () =
     ])
   }))
 
+test("a map at level 'one' whose first read times out: is registered all the same, and takes writes in a partition", () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await sleep(3_000)
+    rack.delay('bc', 'a', 80)
+    const map = rack.node('a').map('m', { level: 'one' })
+    await expect(map.get('k', { timeoutMs: 50 })).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT' })
+    await sleep(1_000)
+    rack.cutOff('a')
+    await map.set('k', 1)
+    expect(await map.get('k')).toBe(1)
+  }))
+
+test('a first read that is aborted at once: lets no later write overtake the read before it', () =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await sleep(3_000)
+    await rack.node('b').map('m').set('k', 'old', { level: 'all' })
+    const map = rack.node('a').map('m')
+    const calls = [map.get('k'), map.get('other', { signal: AbortSignal.abort() }), map.set('k', 'new')]
+    expect(await Promise.allSettled(calls)).toMatchObject([
+      { value: 'old' },
+      { reason: { code: 'QUORATE_ABORTED' } },
+      { status: 'fulfilled' },
+    ])
+  }))
+
 /** The members that `checkSignal` asks of a polyfill. */
 function polyfillOf(signal: AbortSignal): AbortSignal {
   return {
