@@ -1,4 +1,8 @@
-/** The latest writes of the explorer and their outcome in each keyspace, for the history on the page. */
+/**
+ * The latest writes of the explorer and their outcome in each keyspace, for the history on the page.
+ *
+ * Calls and polls overlap with each other and with the loss of a disk, so each counts by the logical time at which it began.
+ */
 import type { Copy } from '../../api/node/local-copy.ts'
 import { covers, hasDot, type CausalContext } from '../../core/model/records/causal-context.ts'
 import type { WriteOutcome, WriteView } from '../../http/dashboard/cluster-view.ts'
@@ -16,23 +20,50 @@ export interface Version {
 interface Made extends Pick<WriteView, 'via' | 'sides'> {
   /** As `Links.period`, when the call began. */
   readonly period: number
+  /** As `Writes.now`, when the call began. */
+  readonly beganAt: number
   readonly version: Version | undefined
 }
 
-interface KeptWrite extends Pick<Made, 'period' | 'version'> {
+interface Poll {
+  readonly id: string
   readonly key: string
+  /** As `Writes.now`, when the replica was asked. */
+  readonly askedAt: number
+}
+
+interface Loss {
+  readonly id: string
+  readonly others: readonly string[]
+  readonly at: number
+}
+
+interface KeptWrite extends Pick<Made, 'period' | 'beganAt' | 'version'> {
+  readonly key: string
+  readonly endedAt: number
   readonly view: Omit<WriteView, 'holders' | 'isOfNow' | 'loss'>
   readonly holders: Set<string>
   /** Set when a disk is destroyed that may have had its only copy. `unasked` are the replicas that have not answered since. */
-  doubt?: { readonly loss: NonNullable<WriteView['loss']>; readonly unasked: Set<string> }
+  doubt?: { readonly loss: Loss; readonly unasked: Set<string> }
 }
 
 export class Writes {
   #kept: KeptWrite[] = []
   #count = 0
+  #now = 0
+  #lastLoss: Loss | undefined
+
+  /** Rises with each write that ends, and with each loss. */
+  get now(): number {
+    return this.#now
+  }
+
+  isLossSince(time: number): boolean {
+    return time < (this.#lastLoss?.at ?? 0)
+  }
 
   /** Records a call if it was a write. */
-  add(question: Question, { via, sides, period, version }: Made, both: BothAnswers): void {
+  add(question: Question, { via, sides, ...made }: Made, both: BothAnswers): void {
     const { kind, key } = question
     if (kind === 'read') return
     const value = kind === 'merge' ? both.ap.merged : question.value
@@ -46,27 +77,26 @@ export class Writes {
       ap: outcomeOf(via, both.ap),
       ...(kind !== 'merge' && { cp: outcomeOf(via, both.cp) }),
     }
-    this.#kept = [...this.#kept.slice(1 - WRITES_MAX), { key, view, period, version, holders: new Set() }]
+    const write: KeptWrite = { ...made, key, view, endedAt: ++this.#now, holders: new Set() }
+    this.#kept = [...this.#kept.slice(1 - WRITES_MAX), write]
+    if (this.#lastLoss !== undefined && this.isLossSince(made.beganAt)) putInDoubt(write, this.#lastLoss)
   }
 
   /** A replica has answered with its copy of a key in the AP keyspace. It holds each write that the copy includes, also a replaced one. */
-  saw({ id, key }: Readonly<Record<'id' | 'key', string>>, { causality }: Copy): void {
-    for (const { version, holders, doubt } of this.#on(key)) {
-      doubt?.unasked.delete(id)
+  saw({ id, key, askedAt }: Poll, { causality }: Copy): void {
+    if (this.isLossSince(askedAt)) return
+    for (const { version, endedAt, holders, doubt } of this.#on(key)) {
+      if (askedAt >= endedAt) doubt?.unasked.delete(id)
       if (causality !== undefined && version !== undefined && covers(causality.context, version.context))
         holders.add(id)
       else holders.delete(id)
     }
   }
 
-  /** The disk of a replica is destroyed. A write is lost once all others have said that they lack it. */
+  /** The process of a replica has ended, and its disk is destroyed. A write is lost once all others have said that they lack it. */
   lose(id: string, others: readonly string[]): void {
-    for (const write of this.#kept) {
-      const afterWrite = this.#on(write.key).at(-1)?.view.number ?? 0
-      if (write.version !== undefined && lossOf(write) === undefined)
-        write.doubt = { loss: { id, afterWrite }, unasked: new Set(others) }
-      write.holders.delete(id)
-    }
+    this.#lastLoss = { id, others, at: ++this.#now }
+    for (const write of this.#kept) putInDoubt(write, this.#lastLoss)
   }
 
   /** The first write that includes a dot is the one that has made it. */
@@ -76,8 +106,13 @@ export class Writes {
   }
 
   of(key: string, presentPeriod: number): readonly WriteView[] {
-    return this.#on(key).map((write) => {
-      const [{ view, holders, period }, loss] = [write, lossOf(write)]
+    const writes = this.#on(key)
+    const shown = ({ id, at }: Loss): NonNullable<WriteView['loss']> => {
+      return { id, afterWrite: writes.findLast(({ beganAt }) => beganAt < at)?.view.number ?? 0 }
+    }
+    return writes.map((write) => {
+      const [{ view, holders, period }, lost] = [write, lossOf(write)]
+      const loss = lost && shown(lost)
       return { ...view, holders: [...holders].toSorted(), isOfNow: period === presentPeriod, ...(loss && { loss }) }
     })
   }
@@ -91,7 +126,12 @@ export class Writes {
   }
 }
 
-function lossOf({ doubt, holders }: KeptWrite): WriteView['loss'] {
+function putInDoubt(write: KeptWrite, loss: Loss): void {
+  if (write.version !== undefined && lossOf(write) === undefined) write.doubt = { loss, unasked: new Set(loss.others) }
+  write.holders.delete(loss.id)
+}
+
+function lossOf({ doubt, holders }: KeptWrite): Loss | undefined {
   return doubt?.unasked.size === 0 && holders.size === 0 ? doubt.loss : undefined
 }
 

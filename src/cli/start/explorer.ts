@@ -51,8 +51,8 @@ const STEADY_CALL_MS = 1_500
 export interface MemberChanges {
   readonly add: () => Promise<object>
   readonly remove: (id: string) => Promise<object>
-  /** Calls `beforeLoss` once it is certain that the replica's data will be deleted. */
-  readonly replace: (id: string, beforeLoss: () => void) => Promise<object>
+  /** Calls `onLoss` when the old process has ended, before the new one starts. */
+  readonly replace: (id: string, onLoss: () => void) => Promise<object>
 }
 
 export class Explorer implements Stage {
@@ -188,8 +188,9 @@ export class Explorer implements Stage {
   async ask(via: string, question: Question): Promise<BothAnswers> {
     const { kind, key, value, level } = question
     const { sides, period } = this.supervisor.links
+    const beganAt = this.#writes.now
     const both = await askBoth(this.httpOf(via), this.#names.keyspaces, question)
-    this.#writes.add(question, { via, sides, period, version: this.#versionOf(question, both.ap) }, both)
+    this.#writes.add(question, { via, sides, period, beganAt, version: this.#versionOf(question, both.ap) }, both)
     const codeOf = ({ ok, answer }: SideAnswer): string => (ok ? 'ok' : String(answer['code']))
     const what = { call: kind, key, ...(value !== undefined && { value }), level }
     this.emit({ kind: 'called', replica: via, ...what, ap: codeOf(both.ap), cp: codeOf(both.cp) })
@@ -278,7 +279,7 @@ export class Explorer implements Stage {
 
   async #poll(reports: ReadonlyMap<string, Report>, signal: AbortSignal): Promise<void> {
     for (const [id, { groups }] of reports) this.#notice(id, groups)
-    const [{ keyspaces }, key] = [this.#names, this.key]
+    const [{ keyspaces }, key, askedAt] = [this.#names, this.key, this.#writes.now]
     await Promise.all(
       Object.entries(this.supervisor.status).map(async ([id, { state, http }]) => {
         if (state !== 'running') return
@@ -286,8 +287,10 @@ export class Explorer implements Stage {
           copyAt(http, keyspaces.ap, key, signal),
           copyAt(http, keyspaces.cp, key, signal),
         ])
+        if (ap !== undefined) this.#writes.saw({ id, key, askedAt }, ap)
+        // The answer may come from the disk that is gone.
+        if (this.#writes.isLossSince(askedAt)) return
         if (ap !== undefined || cp !== undefined) this.#copies.set(id, { key, ap, cp })
-        if (ap !== undefined) this.#writes.saw({ id, key }, ap)
       }),
     )
   }

@@ -4,6 +4,7 @@
 import path from 'node:path'
 import { chromium, type Browser, type Page } from 'playwright-core'
 import { chromiumPath } from '../../support/machine.ts'
+import { until } from '../../support/patience.ts'
 
 export const ARGS = [
   '--no-sandbox',
@@ -96,6 +97,20 @@ export class Window {
       return [id, (await row.locator('.chip').allTextContents()).toSorted()] as const
     })
     return Object.fromEntries(await Promise.all(pairs))
+  }
+
+  /** Waits until an element has these words. A failure says what it has instead, and which problem the page reports. */
+  async shows(id: string, words: string | RegExp): Promise<void> {
+    let text = ''
+    let problem = ''
+    await until(
+      async () => {
+        text = await this.page.innerText(id)
+        problem = await this.page.innerText('#problem')
+        return typeof words === 'string' ? text.includes(words) : words.test(text)
+      },
+      () => `${id} has ${words}. It has: ${text} ${problem}`,
+    )
   }
 
   /** Waits for an event that a replica told. */

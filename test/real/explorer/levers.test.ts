@@ -35,6 +35,10 @@ async function cluster(): Promise<Cluster> {
   return (await ask(at('/cluster'))).json as unknown as Cluster
 }
 
+async function stateOf(id: string): Promise<Cluster['replicas'][number] | undefined> {
+  return (await cluster()).replicas.find((replica) => replica.id === id)
+}
+
 test.for([
   ['a body that is no object', 'link', [1]],
   ['a field that there is not', 'heal', { now: true }],
@@ -118,8 +122,6 @@ test('levers: a replica that never led has no token', async () => {
 })
 
 test('levers: a killed replica stays away until it is started, as another process', async () => {
-  const stateOf = async (id: string): Promise<Cluster['replicas'][number] | undefined> =>
-    (await cluster()).replicas.find((replica) => replica.id === id)
   const before = (await stateOf('c'))?.pid
   expect((await pull('replica', { id: 'c', action: 'kill' })).status).toBe(200)
   await until(async () => (await stateOf('c'))?.pid === undefined)
@@ -180,7 +182,7 @@ test('a replica whose machine is lost has another process, with the data, also a
   })
   const pidOf = async (): Promise<unknown> => (await cluster()).replicas.find(({ id }) => id === 'c')?.pid
   const before = await pidOf()
-  await until(async () => (await pull('replace', { id: 'c' })).status === 200)
+  expect((await pull('replace', { id: 'c' })).json).toMatchObject({ id: 'c' })
   expect(await pidOf()).not.toBe(before)
   expect(readdirSync(place.data)).not.toContain('c')
   const isThere = async (): Promise<boolean> => {
@@ -197,8 +199,15 @@ test('a replica whose machine is lost has another process, with the data, also a
 
 test('a replica is added and removed: the page plays with four meanwhile, and the network can be cut between any of them', async () => {
   await pull('heal', { replicas: true })
-  // While the others find each other again, it is refused.
-  await until(async () => (await pull('add', {})).status === 200)
+  await pull('replica', { id: 'c', action: 'pause' })
+  await until(async () => {
+    const { replicas } = (await ask(at('/status'))).json as { replicas: Record<string, { state: string }> }
+    return replicas['c']?.state === 'unreachable'
+  })
+  expect((await pull('add', {})).text).toMatch(/replica c does not serve.*: start it/)
+  // The addition waits until c has answered again.
+  await pull('replica', { id: 'c', action: 'revive' })
+  expect((await pull('add', {})).json).toEqual({ id: 'd' })
   expect((await cluster()).replicas.map(({ id }) => id)).toEqual(['a', 'b', 'c', 'd'])
   await pull('partition', {
     sides: [
@@ -219,7 +228,7 @@ test('a replica is added and removed: the page plays with four meanwhile, and th
   })
 
   expect((await pull('remove', { id: 'z' })).json).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
-  await until(async () => (await pull('remove', { id: 'd' })).status === 200)
+  expect((await pull('remove', { id: 'd' })).json).toEqual({ id: 'd' })
   expect((await cluster()).replicas.map(({ id }) => id)).toEqual(['a', 'b', 'c'])
   await until(async () => {
     const { json } = await pull('call', { ...write, level: 'all', via: 'a' })
