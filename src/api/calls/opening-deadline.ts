@@ -14,6 +14,7 @@ export const REGISTRATION_LAG_MS = 20
 type Step<T> = (timeoutMs: number, signal?: AbortSignal) => Promise<T>
 
 interface WaitingCall {
+  readonly number: number
   readonly startedAtMs: number
   readonly timeoutMs: number
 }
@@ -31,20 +32,28 @@ interface Repeat {
 export class OpeningDeadline {
   readonly #waiting = new Set<WaitingCall>()
   readonly #repeats = new Set<Repeat>()
+  #calls = 0
+  #overdue: PromiseWithResolvers<never> | undefined
 
   /** Why the opening has outlasted its usual time, if it has. */
   get failure(): QuorateError | undefined {
     return this.#repeats.values().next().value?.failure
   }
 
-  /** Whether a call with a `timeoutMs` of its own waits. */
-  get isAwaited(): boolean {
-    return this.#waiting.size > 0
+  /** Returns what tells whether a call with a `timeoutMs` of its own, that has begun from now on, still waits. */
+  fromNow(): () => boolean {
+    const earlier = this.#calls
+    return () => this.#waiting.values().some(({ number }) => number > earlier)
+  }
+
+  /** Settles as `ended` does, but rejects if a step has to run again before that. */
+  inUsualTime(ended: Promise<unknown>): Promise<unknown> {
+    return Promise.race([ended, (this.#overdue ??= Promise.withResolvers()).promise])
   }
 
   /** A call with this timeout begins to wait. It calls the result when it has stopped waiting. */
   extend(timeoutMs: number): () => void {
-    const call = { startedAtMs: performance.now(), timeoutMs }
+    const call = { number: ++this.#calls, startedAtMs: performance.now(), timeoutMs }
     this.#waiting.add(call)
     for (const repeat of this.#repeats) if (prolongs(call, repeat.startedAtMs)) repeat.calls++
     return () => {
@@ -67,6 +76,8 @@ export class OpeningDeadline {
     const repeat = { startedAtMs, failure, controller: new AbortController(), calls: calls.length }
     const { signal } = repeat.controller
     this.#repeats.add(repeat)
+    this.#overdue?.reject(failure)
+    this.#overdue = undefined
     return step(leftMs, signal)
       .finally(() => this.#repeats.delete(repeat))
       .catch((error: unknown) => this.#repeat(step, startedAtMs, signal.aborted ? failure : error))

@@ -45,7 +45,6 @@ import {
   type ApHandleOptions,
   type CallDefaults,
   type DefaultTimeouts,
-  within,
   type CallOptions,
 } from '../calls/call-options.ts'
 import { handleLevelsOf, inApMap, OWN_QUORUMS, type HandleLevels } from '../calls/handle-levels.ts'
@@ -70,11 +69,12 @@ import { HandleCache, type Prepared } from './handle-cache.ts'
 import { HeldHandles } from './held-handles.ts'
 import { RepeatOrder } from './repeat-order.ts'
 import { MapBinding, type SharedBackend } from './map-binding.ts'
+import { BackendOpening } from './backend-opening.ts'
 import { MapMemory } from './map-memory.ts'
-import { ReplicatedMap, type Copier, type MapBackend, type MapOptions } from './map.ts'
+import { ReplicatedMap, type Copier, type MapOptions } from './map.ts'
 import { typedKeyspace, type TypedKeyspaces } from './typed-keyspace.ts'
 import type { Receipt } from '../../core/requests/receipt.ts'
-import { KeyspaceFinder, type Looking, type SharedLookUp } from '../keyspaces/keyspace-finder.ts'
+import { KeyspaceFinder, type Looking } from '../keyspaces/keyspace-finder.ts'
 import { WriteContexts } from './write-contexts.ts'
 
 export type AnyTyped<V> = TypedKeyspaces<V>[Datatype]
@@ -408,64 +408,34 @@ export class KeyspaceHandles {
     return { isCurrent: () => backend.isCurrent(), make, backend, unheld: request }
   }
 
-  /** A map that names no mode learns it with its first call, and tries again with the next if that fails. */
+  /** A map that names no mode learns it with its first call. */
   #backendFor<V>(request: Request, { own, onOpen, successor }: BackendPlan<V>): SharedBackend<V> {
-    const { named, adopts = false } = request
-    /** That of `known`. A map that names its mode has both before it is open. */
-    let config = named.mode === undefined ? undefined : this.#config(request)
-    const backendOf = (found: CpKeyspaceConfig): MapBackend<V> => {
-      const opened = found.opened()
-      if (opened !== undefined) onOpen(opened)
-      const mode = opened?.definition.mode ?? named.mode
-      return mode === 'cp' ? new CpMap(new CpKeyspace<V>(found)) : this.#apMap(found, own)
+    const { name, named, adopts = false } = request
+    const opening = new BackendOpening<V>({
+      namesMode: named.mode !== undefined,
+      namesOptions: namesOptions(request),
+      deadline: () => this.#openingsOf(name).deadline,
+      config: () => this.#config(request),
+      isOpened: () => this.#openingOf(request).opened !== undefined,
+      opensOnlyForReads: () => this.#opensOnlyForReads(name),
+      backendOf: (config) => {
+        const opened = config.opened()
+        if (opened !== undefined) onOpen(opened)
+        const mode = opened?.definition.mode ?? named.mode
+        return mode === 'cp' ? new CpMap(new CpKeyspace<V>(config)) : this.#apMap(config, own)
+      },
+      emptyOf: (config, absence) => this.#apMap(absent(config, absence), own),
+      creates: (absence) => this.#createsFor(request, own.levels, absence),
+    })
+    return {
+      get: () => opening.forWrite(),
+      reader: (looking) => opening.forRead(looking),
+      isOpen: () => opening.isOpen(),
+      hasKeyspace: () => opening.config !== undefined,
+      isCurrent: () => this.#isCurrent(opening.config),
+      check: () => (adopts && opening.isOpen() ? this.registered(name) : undefined),
+      successor,
     }
-    let known = config && backendOf(config)
-    let asked: Promise<MapBackend<V>> | undefined
-    /** The last read that looks for the keyspace. A write does not overtake it, unless it has outlasted the usual time. */
-    let looking: { readonly ended: Promise<unknown>; readonly deadline: OpeningDeadline | undefined } | undefined
-    /** A write with a timeout of its own outlasts that read. */
-    const unlessAwaited = (error: unknown): void => {
-      if (!this.#openingsOf(request.name).deadline.isAwaited) throw error
-    }
-    const open = async (): Promise<MapBackend<V>> => {
-      try {
-        if (looking !== undefined && looking.deadline?.failure === undefined) await looking.ended.catch(unlessAwaited)
-        const opening = this.#config(request)
-        await opening.open()
-        return (known = backendOf((config = opening)))
-      } finally {
-        asked = undefined
-      }
-    }
-    const find = (): MapBackend<V> | Promise<MapBackend<V>> | undefined => {
-      if (known !== undefined || asked !== undefined) return known ?? asked
-      const isOpen = looking === undefined && this.#openingOf(request).opened !== undefined
-      return isOpen ? (known = backendOf((config = this.#config(request)))) : undefined
-    }
-    const get = (): MapBackend<V> | Promise<MapBackend<V>> => find() ?? (asked = inBackground(open))
-    /** Goes on when the read has stopped waiting, since it may have to create the keyspace. */
-    const look = async (found: CpKeyspaceConfig, lookUp: SharedLookUp | undefined): Promise<MapBackend<V>> => {
-      const absence = lookUp && (await lookUp.absence)
-      if (absence !== undefined && !(await this.#createsFor(request, own.levels, absence)))
-        return this.#apMap(absent(found, absence), own)
-      return known ?? (asked === undefined ? (known = backendOf((config = found))) : backendOf(found))
-    }
-    const reader: SharedBackend<V>['reader'] = (asking) => {
-      const found = namesOptions(request) ? get() : find()
-      if (found !== undefined) return found
-      const unopened = this.#config(request)
-      const lookUp = unopened.opened() === undefined ? unopened.finder?.find(asking) : undefined
-      const looked = inBackground(() => look(unopened, lookUp))
-      const read = within(looked, asking, { ...unopened.timeouts, opening: lookUp?.deadline })
-      const last = (looking = { ended: Promise.allSettled([read]).then(() => looked), deadline: lookUp?.deadline })
-      const forget = (): void => void (looking === last && (looking = undefined))
-      last.ended.then(forget, forget)
-      return read
-    }
-    const isOpen = (): boolean => !(find() instanceof Promise) && config?.opened() !== undefined
-    const check = (): Promise<unknown> | undefined => (adopts && isOpen() ? this.registered(request.name) : undefined)
-    const [hasKeyspace, isCurrent] = [() => config !== undefined, () => this.#isCurrent(config)]
-    return { get, reader, isOpen, hasKeyspace, isCurrent, check, successor }
   }
 
   /**
@@ -637,6 +607,11 @@ export class KeyspaceHandles {
     opening.opening = Promise.resolve(opening.opened)
   }
 
+  /** Whether an opening has outlasted its usual time and all its writes. Further reads then look for the keyspace themselves. */
+  #opensOnlyForReads(name: string): boolean {
+    return this.#openingsOf(name).deadline.failure !== undefined && this.#turns.isIdle(name)
+  }
+
   /** Opens the keyspace if it is registered, or a write is registering it. Otherwise resolves to the receipt of its absence. */
   async #lookUp(
     request: Request,
@@ -649,7 +624,7 @@ export class KeyspaceHandles {
       throw error
     }
     const result =
-      opening.opening === undefined
+      opening.opening === undefined || this.#opensOnlyForReads(request.name)
         ? await this.#register(request, undefined, { absentAt, deadline }).catch(refused)
         : undefined
     if (result?.absence === undefined) await this.#open(request, opening, result?.definition)

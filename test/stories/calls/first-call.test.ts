@@ -3,7 +3,7 @@ import { request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { startHttp } from '../../../src/http/http-server.ts'
-import type { Store } from '../../../src/index.ts'
+import type { ReplicatedMap, Store } from '../../../src/index.ts'
 import { collectGarbage } from '../../support/garbage.ts'
 import { ask } from '../../support/http.ts'
 import { inRack, type Rack } from '../../support/rack.ts'
@@ -211,6 +211,65 @@ test('a first read that is aborted at once: lets no later write overtake the rea
       { reason: { code: 'QUORATE_ABORTED' } },
       { status: 'fulfilled' },
     ])
+  }))
+
+test.for([
+  ['a watcher', async (map: ReplicatedMap) => (await map.watch({ key: 'k' }).next()).done, false],
+  ['a scan', (map: ReplicatedMap) => Array.fromAsync(map.keys()), []],
+  ['a read', (map: ReplicatedMap) => map.get('k'), undefined],
+] as const)(
+  "%s of a new map at level 'one' that is cut off before it has created the map: finds it empty",
+  ([, call, result]) =>
+    inRack({}, async (rack) => {
+      await rack.named('abc')
+      await sleep(3_000)
+      rack.delay('bc', 'a', 80)
+      const outcome = call(rack.node('a').map('m', { level: 'one' }))
+      await sleep(120)
+      rack.cutOff('a')
+      expect(await outcome).toEqual(result)
+    }),
+)
+
+test('a scan of a new map: does not wait for a write that is called after it', () =>
+  inOutage(async (store) => {
+    await sleep(4_000)
+    const map = store.map('m', { level: 'one' })
+    expect(await Promise.allSettled([Array.fromAsync(map.keys()), map.set('k', 1)])).toMatchObject([
+      { value: [] },
+      { reason: { code: 'QUORATE_TIMEOUT' } },
+    ])
+  }))
+
+test.for([
+  ['just before', 0, 100],
+  ['long before', 0, 8_000],
+  ['after', 100, 0],
+] as const)(
+  "a patient read %s a write that fails in an outage: keeps no later read at level 'one' waiting",
+  ([, readAtMs, writeAtMs]) =>
+    inOutage(async (store, rack) => {
+      const map = store.map('m')
+      const patient = sleep(readAtMs).then(() => map.get('k', PATIENT))
+      await sleep(writeAtMs)
+      await expect(map.set('k', 1)).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', required: 2 })
+      await sleep(100)
+      expect(await map.get('k', { level: 'one', timeoutMs: 10 })).toBeUndefined()
+      rack.heal()
+      expect(await patient).toBeUndefined()
+    }),
+)
+
+test('a scan behind a patient setMany to a new map, in an outage: waits for it', () =>
+  inOutage(async (store, rack) => {
+    const map = store.map('m', { level: 'one' })
+    const written = map.setMany([['k', 1]], PATIENT)
+    await sleep(8_000)
+    const keys = Array.fromAsync(map.keys(PATIENT))
+    await sleep(1_000)
+    rack.heal()
+    await written
+    expect(await keys).toEqual(['k'])
   }))
 
 /** The members that `checkSignal` asks of a polyfill. */
