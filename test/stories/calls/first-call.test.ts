@@ -272,6 +272,24 @@ test('a scan behind a patient setMany to a new map, in an outage: waits for it',
     expect(await keys).toEqual(['k'])
   }))
 
+test.for([
+  [200, { status: 'rejected', reason: { code: 'QUORATE_TIMEOUT' } }],
+  [2_000, { status: 'fulfilled', value: ['k'] }],
+] as const)('a scan of %i ms behind the setMany of another handle: never finds the new map empty', ([timeoutMs, end]) =>
+  inRack({}, async (rack) => {
+    await rack.named('abc')
+    await sleep(3_000)
+    rack.delay('bc', 'a', 80)
+    const writer = rack.node('a').map('m')
+    const reader = rack.node('a').map('m', { level: { read: 'quorum', write: 'one' } })
+    const earlier = Promise.all([writer.get('other'), writer.setMany([['k', 1]])])
+    const startedAtMs = performance.now()
+    expect(await Promise.allSettled([Array.fromAsync(reader.keys({ timeoutMs }))])).toMatchObject([end])
+    expect(performance.now() - startedAtMs).toBeLessThan(timeoutMs + 1)
+    await earlier
+  }),
+)
+
 /** The members that `checkSignal` asks of a polyfill. */
 function polyfillOf(signal: AbortSignal): AbortSignal {
   return {
