@@ -106,7 +106,7 @@ export class Engine {
     this.members = new MemberLinks(config, {
       links: this.links,
       refusals: this.refusals,
-      now: () => this.frameNow,
+      now: () => this.freshNow,
       feed: (input) => this.feed(input),
       store: (write, done) => this.host?.keep(write, done),
     })
@@ -174,7 +174,7 @@ export class Engine {
       this.#localRequests.isEmpty ? readNow(keyspace, key, now, hash) : null
   }
 
-  /** The two clocks, read once per turn, and the monotonic one again with every frame. */
+  /** The two clocks as they were last read in this turn. */
   get now(): Now {
     this.scheduleTurn()
     return this.#now
@@ -186,16 +186,18 @@ export class Engine {
   }
 
   readonly #beginTurn = (): void => {
-    this.#readClock()
-    this.#now.wallMs = wallClockMs()
+    this.#readClocks()
     this.#turnOpen = true
     setImmediate(this.#endTurn)
   }
 
-  #readClock(): void {
+  #readClocks(): void {
+    const now = this.#now
     const monoMs = this.system.monotonicMs()
-    this.#hasSlept ||= monoMs - this.#now.monoMs >= this.#config.idleMsMax
-    this.#now.monoMs = monoMs
+    this.#hasSlept ||= monoMs - now.monoMs >= this.#config.idleMsMax
+    // The wall clock counts whole milliseconds.
+    if (!this.#turnOpen || Math.floor(monoMs) !== Math.floor(now.monoMs)) now.wallMs = wallClockMs()
+    now.monoMs = monoMs
   }
 
   /** Calls wait for new links, where they would be sent over dead ones and fail. */
@@ -205,13 +207,12 @@ export class Engine {
   }
 
   /**
-   * The time at which a frame is handled. A turn may have begun long ago, when a callback before this one took long;
-   * a lease that is granted in it must not count from then.
+   * The time of a call or a frame. A turn may have begun long ago, if the application or an earlier callback has taken long.
+   * A timeout, an expiry or a lease must not count from then.
    */
-  get frameNow(): Now {
-    const now = this.now
-    this.#readClock()
-    return now
+  get freshNow(): Now {
+    if (this.#turnOpen) this.#readClocks()
+    return this.now
   }
 
   /** An input of the coordinator that is no message and no call. */
@@ -221,7 +222,7 @@ export class Engine {
       return
     }
     try {
-      input(this.#config.coordinator, this.frameNow, this.#step)
+      input(this.#config.coordinator, this.freshNow, this.#step)
     } catch (error) {
       this.#threw(error)
     }
@@ -230,8 +231,7 @@ export class Engine {
 
   /** Hands a call that the gate has admitted to the coordinator. Returns its id. */
   begin(call: Call): number {
-    // A lease must not count from when this turn began.
-    const now = 'keyspace' in call && call.keyspace.isLed ? this.frameNow : this.now
+    const now = this.freshNow
     if (this.#hasSlept) this.#resume()
     this.callsInTurn++
     let id = 0
@@ -248,7 +248,7 @@ export class Engine {
   /** As `feed`, for an input whose result or exception the caller wants. */
   ask<T>(input: (coordinator: Coordinator, now: Now, step: Step) => T): T {
     try {
-      return input(this.#config.coordinator, this.frameNow, this.#step)
+      return input(this.#config.coordinator, this.freshNow, this.#step)
     } finally {
       this.pump()
     }
@@ -285,7 +285,7 @@ export class Engine {
   /** Gives the replica here an input that is no message. Calls back once all its writes so far are on disk. */
   toReplica(input: (now: Now, step: Step) => void, flushed?: () => void): void {
     if (this.isStopped) return
-    inBackground(() => this.host?.keep((step) => input(this.frameNow, step), flushed))
+    inBackground(() => this.host?.keep((step) => input(this.freshNow, step), flushed))
     this.pump()
   }
 

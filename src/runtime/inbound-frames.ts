@@ -81,7 +81,7 @@ export class InboundFrames {
     if (!this.#engine.members.greet(outbox, { isDialed: false })) return
     if (link.client !== undefined && !this.#clients.came(link.client, link, outbox)) return
     this.#engine.links.accept(link, outbox)
-    if (memberIndex >= 0) this.#engine.members.duplicates.connected(link, memberIndex, this.#engine.frameNow.monoMs)
+    if (memberIndex >= 0) this.#engine.members.duplicates.connected(link, memberIndex, this.#engine.freshNow.monoMs)
   }
 
   /** Ends the links of clients whose rights are not what they were. */
@@ -106,7 +106,7 @@ export class InboundFrames {
     const { membership, limits } = this.#config
     const reader = new ByteReader(bytes)
     readFrameHead(reader, membership.epoch)
-    const now = this.#engine.frameNow
+    const now = this.#engine.freshNow
     try {
       while (!reader.done) {
         const read = readAnswer(reader, limits)
@@ -131,7 +131,7 @@ export class InboundFrames {
     const reader = new ByteReader(bytes)
     readFrameHead(reader, membership.epoch)
     if (!members.duplicates.accepts(link)) return this.#overhear(link, reader)
-    const now = this.#engine.frameNow
+    const now = this.#engine.freshNow
     let member = members.layouts.memberOf(link)
     this.#engine.heard(member, now)
     let isRefused = false

@@ -62,7 +62,7 @@ export class CallGate {
   }
 
   get now(): Now {
-    return this.#engine.now
+    return this.#engine.freshNow
   }
 
   /** Whether calls are taken: not any more once it drains or has stopped. */
@@ -124,7 +124,7 @@ export class CallGate {
     this.#backlog.startAll()
     this.#isDraining = true
     engine.feed(({ seats }, now, step) => seats.closeAll(now, step))
-    engine.host?.keep((step) => engine.refusals.local?.replica.drain(engine.frameNow, step))
+    engine.host?.keep((step) => engine.refusals.local?.replica.drain(engine.freshNow, step))
   }
 
   /** Calls on many keys with writes that have yet to start. They do so also during a drain. */
