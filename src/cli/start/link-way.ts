@@ -46,6 +46,11 @@ export class Way {
     return bytes
   }
 
+  /** The sender's machine is gone, and with it all that TCP would have retransmitted. */
+  loseSender(): void {
+    for (const stream of this.#streams) stream.lose()
+  }
+
   /** Forwards the data of one socket to another, until it ends. */
   carry(sender: Socket, receiver: Socket): void {
     const stream = new Stream(this, { sender, receiver, done: () => this.#streams.delete(stream) })
@@ -67,12 +72,13 @@ class Stream {
   #timer: NodeJS.Timeout | undefined
   /** The sender has closed. */
   #isOver = false
+  readonly #onData = (bytes: Buffer): void => this.#hold(bytes)
 
   constructor(way: Way, ends: Ends) {
     const { sender, receiver } = ends
     this.#way = way
     this.#ends = ends
-    sender.on('data', (bytes: Buffer) => this.#hold(bytes))
+    sender.on('data', this.#onData)
     sender.on('error', () => {})
     sender.once('close', () => {
       this.#isOver = true
@@ -103,6 +109,13 @@ class Stream {
     else if (sender.isPaused()) sender.resume()
   }
 
+  /** Discards what is held, and what has yet to be read. */
+  lose(): void {
+    this.#ends.sender.off('data', this.#onData).resume()
+    this.#discard()
+    this.flow()
+  }
+
   #hold(bytes: Buffer): void {
     const { delayMs } = this.#way.condition
     this.#held.push({ bytes, dueAtMs: delayMs === 0 ? 0 : performance.now() + delayMs })
@@ -111,10 +124,14 @@ class Stream {
     this.flow()
   }
 
-  #end(): void {
+  #discard(): void {
     clearTimeout(this.#timer)
     this.#held.length = 0
     this.heldBytes = 0
+  }
+
+  #end(): void {
+    this.#discard()
     this.#ends.done()
   }
 }

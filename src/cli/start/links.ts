@@ -49,6 +49,11 @@ export class Links {
     this.#ends = this.#ends.filter((end) => end.id !== id)
   }
 
+  /** The machine of a replica is lost. What it has sent into a cut or slow link never arrives. */
+  lose(id: string): void {
+    for (const way of this.#ways.values()) if (way.from === id) way.loseSender()
+  }
+
   #join(added: LinkEnd): void {
     const { id, port } = added
     for (const other of this.#ends) {

@@ -51,6 +51,7 @@ export class Supervisor {
   /** Kills a replica's process as a lost machine would, and starts its replacement, again and again until it can join. */
   async replace(replica: PlannedReplica, onLoss: () => void): Promise<void> {
     await this.process(replica.id).lose()
+    this.links.lose(replica.id)
     onLoss()
     const next = this.#make(replica)
     this.#processes.set(replica.id, next)

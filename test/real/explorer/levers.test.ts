@@ -228,6 +228,9 @@ test('a replica is added and removed: the page plays with four meanwhile, and th
   })
 
   expect((await pull('remove', { id: 'z' })).json).toMatchObject({ code: 'QUORATE_INVALID_OPTION' })
+  await pull('replica', { id: 'c', action: 'kill' })
+  await until(async () => (await stateOf('c'))?.pid === undefined)
+  await pull('replica', { id: 'c', action: 'revive' })
   expect((await pull('remove', { id: 'd' })).json).toEqual({ id: 'd' })
   expect((await cluster()).replicas.map(({ id }) => id)).toEqual(['a', 'b', 'c'])
   await until(async () => {

@@ -64,6 +64,22 @@ test('links: what is sent while a way is cut is held, and comes whole and in ord
   socket.destroy()
 })
 
+test('links: what a lost machine has sent into a cut never comes, and what its successor sends does', async () => {
+  const socket = await dial()
+  await until(() => served.length === 1)
+  links.set('a', 'b', both)
+  socket.write('held')
+  await until(() => heldBytes() === 4)
+  socket.end('unread')
+  links.lose('a')
+  links.set('a', 'b', open)
+  await until(() => ended === 1)
+  const next = await dial()
+  next.end('next')
+  await until(() => ended === 2)
+  expect(got).toBe('next')
+})
+
 test('links: a way is cut without the one back', async () => {
   const socket = await dial()
   let back = ''

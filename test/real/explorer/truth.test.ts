@@ -148,3 +148,17 @@ test(
     await window.shows('#ap-summary', 'Every replica holds “pear”')
   },
 )
+
+test('a write that a lost machine has sent into a cut: stays lost after healing', needs('Chromium'), async () => {
+  const { window, pull } = await explored()
+  await pull('story', { step: 1 })
+  await pull('partition', { sides: [['b'], ['a', 'c']] })
+  await pull('call', { kind: 'replace', via: 'b', key: 'fruit', value: 'lemon', level: 'one' })
+  // The network heals before the others have closed the connections that hold the write.
+  await window.choose('Replica b', 'Lose its machine, and replace it')
+  await window.shows('#ap-summary', '“lemon” is lost: only b had it')
+  await window.page.click('#heal')
+  await window.shows('#health', 'All 3')
+  await window.shows('#ap-summary', 'Every replica holds “pear”')
+  expect((await window.outcome('lemon via b')).ap).toBe('accepted, then lost with b')
+})
