@@ -323,17 +323,22 @@ test.for(['beside a read that times out', 'by a polyfill'] as const)(
 )
 
 test.for([
-  ['get', (store: Store) => store.map('m').get('k')],
-  ['watch', (store: Store) => store.map('m').watch().next()],
-] as const)('%s beside a patient read, in an outage: fails in the usual time, and names the replicas', ([, call]) =>
-  inOutage(async (store, rack) => {
-    const startedAtMs = performance.now()
-    const [plain, patient] = [call(store), store.map('m').get('k', PATIENT)]
-    await expect(plain).rejects.toMatchObject({ code: 'QUORATE_TIMEOUT', required: 2 })
-    expect(performance.now() - startedAtMs).toBeLessThan(5_100)
-    rack.heal()
-    expect(await patient).toBeUndefined()
-  }),
+  ['get', 'QUORATE_TIMEOUT', (store: Store) => store.map('m').get('k')],
+  ['watch', 'QUORATE_UNAVAILABLE', (store: Store) => store.map('m').watch().next()],
+  ['changes', 'QUORATE_UNAVAILABLE', (store: Store) => store.map('m').changes().next()],
+  ['AP watch', 'QUORATE_UNAVAILABLE', (store: Store) => store.map('m', { mode: 'ap' }).watch().next()],
+  ['keyspace watch', 'QUORATE_UNAVAILABLE', (store: Store) => store.keyspace('m').watch().next()],
+] as const)(
+  '%s beside a patient read, in an outage: fails in the usual time with %s, and names the replicas',
+  ([, code, call]) =>
+    inOutage(async (store, rack) => {
+      const startedAtMs = performance.now()
+      const [plain, patient] = [call(store), store.map('m').get('k', PATIENT)]
+      await expect(plain).rejects.toMatchObject({ code, keyspace: 'm', required: 2 })
+      expect(performance.now() - startedAtMs).toBeLessThan(5_100)
+      rack.heal()
+      expect(await patient).toBeUndefined()
+    }),
 )
 
 test.for([
