@@ -207,12 +207,21 @@ export class Engine {
   }
 
   /**
-   * The time of a call or a frame. A turn may have begun long ago, if the application or an earlier callback has taken long.
-   * A timeout, an expiry or a lease must not count from then.
+   * The time at which a frame is handled. A turn may have begun long ago, when a callback before this one took long;
+   * a lease that is granted in it must not count from then.
    */
   get freshNow(): Now {
     if (this.#turnOpen) this.#readClocks()
     return this.now
+  }
+
+  /**
+   * The time of a call, whose timeout and expiry must not count from before the application's synchronous work. Further calls of the
+   * turn keep that time. Otherwise a long loop of calls would not look like a pause, but like the silence of all other replicas.
+   */
+  get callNow(): Now {
+    const isAlone = this.#localIndex >= 0 && this.#config.membership.members.length === 1
+    return this.callsInTurn === 0 || isAlone ? this.freshNow : this.now
   }
 
   /** An input of the coordinator that is no message and no call. */
@@ -231,7 +240,8 @@ export class Engine {
 
   /** Hands a call that the gate has admitted to the coordinator. Returns its id. */
   begin(call: Call): number {
-    const now = this.freshNow
+    // A lease must not count from an earlier call.
+    const now = 'keyspace' in call && call.keyspace.isLed ? this.freshNow : this.callNow
     if (this.#hasSlept) this.#resume()
     this.callsInTurn++
     let id = 0

@@ -62,7 +62,7 @@ export class CallGate {
   }
 
   get now(): Now {
-    return this.#engine.freshNow
+    return this.#engine.callNow
   }
 
   /** Whether calls are taken: not any more once it drains or has stopped. */
