@@ -73,7 +73,8 @@ export class Engine {
   #turnOpen = false
   /** The calls that have begun in this turn. */
   callsInTurn = 0
-  #hasSlept = false
+  /** When the last turn ended, or the links were replaced. Calls do not count, since nothing leaves before their turn ends. */
+  #awakeAtMs: number
   readonly #step = new Step()
   readonly members: MemberLinks
   readonly links: LinkTable
@@ -95,7 +96,7 @@ export class Engine {
   constructor(config: EngineConfig) {
     this.#config = config
     this.system = config.system
-    this.#now.monoMs = this.system.monotonicMs()
+    this.#awakeAtMs = this.system.monotonicMs()
     this.#localIndex = config.local?.index ?? -1
     this.refusals = new ReplicaRefusals({ localIndex: this.#localIndex, heartbeatMs: config.heartbeatMs })
     this.links = new LinkTable({
@@ -194,34 +195,25 @@ export class Engine {
   #readClocks(): void {
     const now = this.#now
     const monoMs = this.system.monotonicMs()
-    this.#hasSlept ||= monoMs - now.monoMs >= this.#config.idleMsMax
     // The wall clock counts whole milliseconds.
     if (!this.#turnOpen || Math.floor(monoMs) !== Math.floor(now.monoMs)) now.wallMs = wallClockMs()
     now.monoMs = monoMs
   }
 
-  /** Calls wait for new links, where they would be sent over dead ones and fail. */
-  #resume(): void {
-    this.#hasSlept = false
-    if (!this.isStopped) this.#config.onResumed()
+  /** After a long pause calls wait for new links, where they would be sent over dead ones and fail. */
+  #noticeSleep({ monoMs }: Now): void {
+    if (monoMs - this.#awakeAtMs < this.#config.idleMsMax || this.isStopped) return
+    this.#awakeAtMs = monoMs
+    this.#config.onResumed()
   }
 
   /**
-   * The time at which a frame is handled. A turn may have begun long ago, when a callback before this one took long;
-   * a lease that is granted in it must not count from then.
+   * The time of a call or a frame. A turn may have begun long ago, if the application or an earlier callback has taken long.
+   * A timeout, an expiry or a lease must not count from then.
    */
   get freshNow(): Now {
     if (this.#turnOpen) this.#readClocks()
     return this.now
-  }
-
-  /**
-   * The time of a call, whose timeout and expiry must not count from before the application's synchronous work. Further calls of the
-   * turn keep that time. Otherwise a long loop of calls would not look like a pause, but like the silence of all other replicas.
-   */
-  get callNow(): Now {
-    const isAlone = this.#localIndex >= 0 && this.#config.membership.members.length === 1
-    return this.callsInTurn === 0 || isAlone ? this.freshNow : this.now
   }
 
   /** An input of the coordinator that is no message and no call. */
@@ -240,9 +232,8 @@ export class Engine {
 
   /** Hands a call that the gate has admitted to the coordinator. Returns its id. */
   begin(call: Call): number {
-    // A lease must not count from an earlier call.
-    const now = 'keyspace' in call && call.keyspace.isLed ? this.freshNow : this.callNow
-    if (this.#hasSlept) this.#resume()
+    const now = this.freshNow
+    this.#noticeSleep(now)
     this.callsInTurn++
     let id = 0
     try {
@@ -361,7 +352,8 @@ export class Engine {
 
   readonly #endTurn = (): void => {
     const { coordinator } = this.#config
-    if (this.#hasSlept) this.#resume()
+    this.#noticeSleep(this.freshNow)
+    this.#awakeAtMs = this.#now.monoMs
     this.#config.backlog.endTurn()
     do this.feed(flushBatches)
     while (coordinator.hasUnsent && !this.isStopped)

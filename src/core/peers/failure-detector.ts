@@ -128,7 +128,8 @@ export class FailureDetector {
   }
 
   /**
-   * Called before each decision. Ticks come twice in a heartbeat, so a longer gap means that this process was paused.
+   * The event loop runs. Ticks come twice in a heartbeat, so a longer gap means that this process was paused. A call is no such
+   * sign: a program can make calls in a long synchronous loop, in which it receives nothing.
    */
   check(nowMs: number): void {
     const gapMs = nowMs - this.#checkedAt
@@ -194,7 +195,7 @@ export class FailureDetector {
     return isHeard ? 'one-way' : 'unreachable'
   }
 
-  /** The time without a pause that `check` has yet to forgive. A program can ask for a state before the first tick after its pause. */
+  /** The time without a pause that `check` has yet to forgive. Calls can come before the first tick after a pause. */
   #withoutPause(nowMs: number): number {
     const gapMs = nowMs - this.#checkedAt
     const isPause = gapMs > this.heartbeatMs && gapMs < Infinity && !this.#isClosed

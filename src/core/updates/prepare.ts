@@ -43,10 +43,10 @@ export class PrepareOperation extends Get {
     super.receive(position, { kind: 'read-answer', id, round, digest, record }, turn)
   }
 
-  /** An update at a weak level does without a round once too many replicas are given up, or their disks stall. */
+  /** An update at a weak level does without a round once too many replicas are given up, or their disks stall. It waits for a new connection. */
   override hedge(turn: Turn): void {
     const { usable, stalled } = turn.view
-    if (!this.#isWeak || this.plan.read.quorum.met(usable & ~stalled)) super.hedge(turn)
+    if (!this.#isWeak || this.plan.read.quorum.met((usable | turn.interrupted) & ~stalled)) super.hedge(turn)
     else this.outOfReach('too few replicas can be reached', turn)
   }
 

@@ -82,7 +82,7 @@ export class OrdererHandover {
   readonly #claims = new Map<number, PeerClaim>()
   #state: State = { kind: 'recovering' }
   #claimCount = 0
-  #awakeAtMs = Infinity
+  #tickedAtMs = Infinity
   /** Two positions in `accepted`. The keys after the older one are recent. */
   #marks = { older: 0, newer: 0, atMs: -Infinity }
 
@@ -99,13 +99,15 @@ export class OrdererHandover {
     return keysSince(this.accepted, this.#marks.older)
   }
 
-  /** Notices a stall of this process. Call it before an update is ordered, since requests that have waited can precede the next tick. */
-  wake(nowMs: number): void {
+  /**
+   * Notices a stall of this process. Call it before an update is ordered, since requests can precede the next tick. Only that ends
+   * the stall: the calls of a long synchronous loop reach this replica, while those of other processes do not.
+   */
+  noticeStall(nowMs: number): void {
     const { options } = this.#config
     // A claim takes several turns of the event loop, so shorter stalls prolong an abstention too.
     const stallMsMin = this.#state.kind === 'abstaining' ? options.heartbeatMs / 2 : stallMsMinOf(options)
-    if (nowMs - this.#awakeAtMs >= stallMsMin) this.stalled(nowMs)
-    this.#awakeAtMs = nowMs
+    if (nowMs - this.#tickedAtMs >= stallMsMin) this.stalled(nowMs)
   }
 
   /** This process or its disk has stalled until now. */
@@ -116,14 +118,14 @@ export class OrdererHandover {
 
   /** Whether this replica leaves the updates of a key to another one. Without one that it can reach, it orders them. */
   abstains({ replicas }: PreferenceList, nowMs: number): boolean {
-    this.wake(nowMs)
+    this.noticeStall(nowMs)
     return this.#state.kind === 'abstaining' && replicas.some((peer) => this.#mayStandIn(peer, nowMs))
   }
 
   /** Whether another replica of the key may still stand in for this one. */
   awaitsPeers({ replicas }: PreferenceList, nowMs: number): boolean {
     this.#begin(nowMs)
-    this.wake(nowMs)
+    this.noticeStall(nowMs)
     return replicas.some((peer) => this.#awaits(peer, nowMs))
   }
 
@@ -167,7 +169,8 @@ export class OrdererHandover {
     if (nowMs - this.#marks.atMs >= RECENT_BEATS * this.#config.options.heartbeatMs)
       this.#marks = { older: this.#marks.newer, newer: this.accepted.last, atMs: nowMs }
     this.#begin(nowMs)
-    this.wake(nowMs)
+    this.noticeStall(nowMs)
+    this.#tickedAtMs = nowMs
     const state = this.#state
     if (state.kind === 'abstaining' && nowMs >= state.untilMs) this.#state = this.#newClaim(nowMs)
     else if (state.kind === 'abstaining') step.wakeAt = Math.min(step.wakeAt, state.untilMs)

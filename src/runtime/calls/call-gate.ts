@@ -62,7 +62,7 @@ export class CallGate {
   }
 
   get now(): Now {
-    return this.#engine.callNow
+    return this.#engine.freshNow
   }
 
   /** Whether calls are taken: not any more once it drains or has stopped. */

@@ -41,10 +41,11 @@ test.for(CASES)('a loop of calls and work finds no healthy replica unreachable: 
   expect(await Promise.allSettled(writes)).toMatchObject(writes.map(() => ({ status: 'fulfilled' })))
 })
 
-test.for(CASES)('a value has its whole time to live: %j', async (setting) => {
+test.for(CASES)('a value has its whole time to live, also after a call that was not awaited: %j', async (setting) => {
   const map = await afterRead(setting)
+  const earlier = map.get('other', { timeoutMs: 60_000 })
   work(WORK_MS)
   const calledAtMs = Date.now()
-  await map.set('k', 1, { ttlMs: 60_000 })
+  await Promise.all([earlier, map.set('k', 1, { ttlMs: 60_000 })])
   expect(Number((await map.details('k')).expiresAt)).toBeGreaterThan(calledAtMs + 60_000 - 10)
 })
