@@ -19,6 +19,12 @@ interface WaitingCall {
   readonly timeoutMs: number
 }
 
+/** The start of a step's first run, and the deadline of its last. */
+interface StepTimes {
+  readonly startedAtMs: number
+  readonly dueAtMs: number
+}
+
 /** A step that runs again. */
 interface Repeat {
   /** Those of its first run. */
@@ -63,25 +69,33 @@ export class OpeningDeadline {
     }
   }
 
-  /** Runs a step. If it times out, it runs again with the time that the waiting calls have left. */
+  /** Runs a step. If its time runs out, it runs again with the time that the waiting calls have left. */
   run<T>(step: Step<T>, timeoutMs: number): Promise<T> {
     const startedAtMs = performance.now()
-    return step(timeoutMs).catch((error: unknown) => this.#repeat(step, startedAtMs, error))
+    return step(timeoutMs).catch((error: unknown) =>
+      this.#repeat(step, { startedAtMs, dueAtMs: startedAtMs + timeoutMs }, error),
+    )
   }
 
-  async #repeat<T>(step: Step<T>, startedAtMs: number, failure: unknown): Promise<T> {
+  async #repeat<T>(step: Step<T>, { startedAtMs, dueAtMs }: StepTimes, failure: unknown): Promise<T> {
     const calls = [...this.#waiting].filter((call) => prolongs(call, startedAtMs))
     const leftMs = calls.reduce((most, call) => Math.max(most, timeLeftOf(call)), 0)
-    if (!(failure instanceof QuorateError) || failure.code !== 'QUORATE_TIMEOUT' || leftMs < 1) throw failure
+    if (!(failure instanceof QuorateError) || !hasRunOut(failure, dueAtMs) || leftMs < 1) throw failure
     const repeat = { startedAtMs, failure, controller: new AbortController(), calls: calls.length }
     const { signal } = repeat.controller
     this.#repeats.add(repeat)
     this.#overdue?.reject(failure)
     this.#overdue = undefined
+    const times = { startedAtMs, dueAtMs: performance.now() + leftMs }
     return step(leftMs, signal)
       .finally(() => this.#repeats.delete(repeat))
-      .catch((error: unknown) => this.#repeat(step, startedAtMs, signal.aborted ? failure : error))
+      .catch((error: unknown) => this.#repeat(step, times, signal.aborted ? failure : error))
   }
+}
+
+/** A step that waits for links until its deadline fails as unavailable. */
+function hasRunOut({ code }: QuorateError, dueAtMs: number): boolean {
+  return code === 'QUORATE_TIMEOUT' || (code === 'QUORATE_UNAVAILABLE' && performance.now() >= dueAtMs)
 }
 
 function prolongs(call: WaitingCall, stepStartedAtMs: number): boolean {

@@ -187,12 +187,16 @@ export class FailureDetector {
   }
 
   state(replica: number, nowMs: number): Reachability {
-    const atMs = this.#withoutPause(nowMs)
     if (this.usable(replica, nowMs)) {
+      const atMs = this.#withoutPause(nowMs)
       return atMs - (this.#reachedAt[replica] as number) < 1.5 * this.heartbeatMs + this.#restMs ? 'reachable' : 'late'
     }
-    const isHeard = atMs - (this.#heardAt[replica] as number) < this.silenceMsMax && !this.#unheard.has(replica)
-    return isHeard ? 'one-way' : 'unreachable'
+    return this.isSilent(replica, nowMs) || this.#unheard.has(replica) ? 'unreachable' : 'one-way'
+  }
+
+  /** Whether nothing has arrived from the replica for two heartbeats, over any link. */
+  isSilent(replica: number, nowMs: number): boolean {
+    return this.#withoutPause(nowMs) - (this.#heardAt[replica] as number) >= this.silenceMsMax
   }
 
   /** The time without a pause that `check` has yet to forgive. Calls can come before the first tick after a pause. */

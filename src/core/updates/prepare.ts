@@ -46,7 +46,7 @@ export class PrepareOperation extends Get {
   /** An update at a weak level does without a round once too many replicas are given up, or their disks stall. It waits for a new connection. */
   override hedge(turn: Turn): void {
     const { usable, stalled } = turn.view
-    if (!this.#isWeak || this.plan.read.quorum.met((usable | turn.interrupted) & ~stalled)) super.hedge(turn)
+    if (!this.#isWeak || this.plan.read.quorum.met((usable | turn.reconnecting) & ~stalled)) super.hedge(turn)
     else this.outOfReach('too few replicas can be reached', turn)
   }
 

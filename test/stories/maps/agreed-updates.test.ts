@@ -387,3 +387,14 @@ test('a set whose quorum has a recovering replica: is written again without undo
     rack.heal()
     await sleep(10_000)
   }))
+
+test.for([10, 1_500])(
+  'silent replicas lose their connections after %i ms: a weak update waits for two heartbeats in all',
+  (afterMs) =>
+    inThree(async (rack) => {
+      rack.cutOff('a')
+      const reset = sleep(afterMs).then(() => ['b', 'c'].forEach((other) => rack.resetConnections('a', other)))
+      expect(await timeOf(() => increment(rack, 'a', 'k', { level: 'one' }))).toBeLessThan(2_200)
+      await reset
+    }),
+)
