@@ -1,6 +1,7 @@
 /**
  * `quorate watch`: prints the present values of keys, and then each change.
  */
+import { forWatcher } from '../../api/keyspaces/watch.ts'
 import { withoutUndefined } from '../../api/service/replica-settings.ts'
 import { valueText } from '../../http/json/json-text.ts'
 import { CLIENT_NOTES, CLIENT_OPTIONS, LEVEL_OPTION, levelOf, withClient } from '../connection/cluster-client.ts'
@@ -28,8 +29,8 @@ ${CLIENT_NOTES}`,
       const name = input.positional(0)
       const key = input.optional(1)
       const [prefix, since] = [input.text('prefix'), input.text('since')]
-      const typed = await typedIn(client, name)
-      if (typed === undefined) await existing(client, name)
+      const typed = await forWatcher(name, typedIn(client, name))
+      if (typed === undefined) await forWatcher(name, existing(client, name))
       const values = typed ?? client.map(name)
       for await (const change of values.changes(withoutUndefined({ key, prefix, since, ...levelOf(input) }))) {
         if ('key' in change) {

@@ -15,7 +15,7 @@ import { QuorateError, type ErrorCode } from '../../core/base/errors.ts'
 import { errorFrom } from '../../core/base/shape.ts'
 import type { ReplicatedMap } from '../../api/maps/map.ts'
 import type { Store } from '../../api/node/store.ts'
-import type { ChangesOptions } from '../../api/keyspaces/watch.ts'
+import { forWatcher, type ChangesOptions } from '../../api/keyspaces/watch.ts'
 import { checkQuery } from '../request/address.ts'
 import { jsonAnswer, type Answer } from '../request/answer.ts'
 import type { AnyTyped } from '../json/typed-change.ts'
@@ -60,7 +60,7 @@ export class WatchRoutes {
 
   /** Takes over the response until either side ends it, unless the request is invalid. `begin` sends the response head. */
   async open(request: WatchRequest, response: ServerResponse, begin: () => void): Promise<Answer | undefined> {
-    const { key, query, headers } = request
+    const { keyspace, key, query, headers } = request
     checkQuery(query, key === '' ? ['prefix', 'since', 'level'] : ['since', 'level'])
     const isEventSource = headers.accept?.includes('text/event-stream') === true || 'last-event-id' in headers
     const ending = new AbortController()
@@ -68,7 +68,7 @@ export class WatchRoutes {
       this.#watchers.delete(response)
       ending.abort()
     })
-    const definition = this.#admit(response, ending).then(() => this.#store.registered(request.keyspace))
+    const definition = this.#admit(response, ending).then(() => forWatcher(keyspace, this.#store.registered(keyspace)))
     const watching = definition.then(
       (found) => found && this.#watch(found, { ...optionsOf(request), signal: ending.signal }),
     )

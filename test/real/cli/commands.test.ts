@@ -524,3 +524,10 @@ describe('drop', () => {
     expect([again.code, json(again)]).toEqual([1, { dropped: false, waiting: [] }])
   })
 })
+
+test('watch of a keyspace that cannot be looked up: is unavailable, as for a watcher of the library', async () => {
+  await using weakened = await startLocalCluster({ replicas: 3 })
+  await Promise.all([weakened.kill('b'), weakened.kill('c')])
+  const { code, stderr } = await quorate(['watch', 'unknown', '--replica', `a=${weakened.urls['a']}`])
+  expect([code, stderr]).toEqual([1, expect.stringContaining('QUORATE_UNAVAILABLE: watch in unknown')])
+})

@@ -1,5 +1,5 @@
 /** Watching keys over HTTP, as browsers and as curl do it. */
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { ask, serveCluster, type Served } from '../../support/http.ts'
 import { until } from '../../support/patience.ts'
 import { inOneWorld } from '../../support/virtual-world.ts'
@@ -87,4 +87,11 @@ test('requests that make no sense: are answered with a status, and so is one too
     const again = await fetch(`${url}/watch/flags`, { method: 'HEAD' })
     return again.status === 200
   })
+})
+
+test('a map that cannot be looked up: is unavailable, as for a watcher of the library', async () => {
+  const { cluster, http, close } = await serveCluster()
+  onTestFinished(close)
+  await Promise.all([cluster.kill('b'), cluster.kill('c')])
+  expect(await ask(`${http.url}/watch/unknown`)).toMatchObject({ status: 503, json: { code: 'QUORATE_UNAVAILABLE' } })
 })
