@@ -236,7 +236,7 @@ export abstract class Operation {
   /** A replica has closed the link without reading the outstanding request. `lost` follows. */
   onClosedUnread(_position: number, _turn: Turn): void {}
 
-  /** A replica that has not answered is down: reconnecting has failed. The operation has asked it, or may count on asking it. */
+  /** A replica with an outstanding request is down: reconnecting has failed. */
   onReplicaDown(_position: number, _turn: Turn): void {}
 
   /** The key's replicas have changed, or one has another incarnation. Earlier answers cannot count with later ones. */

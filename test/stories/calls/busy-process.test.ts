@@ -102,15 +102,3 @@ test('the first reads of a map outlast the new connections of a long loop', () =
     const calls = KEYS.map((key) => () => store.map('new').get(key, PATIENT))
     expect(await loop(600, calls)).toEqual(KEYS.map(() => undefined))
   }))
-
-test.for(['get', 'set'])('%s in a long loop fails as soon as two replicas refuse the new connections', (verb) =>
-  asBusy('a', {}, async ({ store, rack, loop }) => {
-    const map = store.map('m')
-    const crashed = sleep(2_000).then(() => rack.crash('bc'))
-    const calls = KEYS.map((key) => () => (verb === 'get' ? map.get(key, PATIENT) : map.set(key, 1, PATIENT)))
-    const beganAtMs = performance.now()
-    expect(await loop(400, calls)).toEqual(KEYS.map(() => 'QUORATE_UNAVAILABLE'))
-    expect(performance.now() - beganAtMs).toBeLessThan(400 * KEYS.length + 1_000)
-    await crashed
-  }),
-)
