@@ -339,7 +339,7 @@ export class DotRequest {
 
   #whyNoDot(isGone: boolean): string {
     if (this.#incarnation !== 0 && isGone) {
-      return 'the key is no longer on the replica that coordinated the write, so whether it happened cannot be determined; read the key'
+      return 'the key is no longer on the replica that coordinated the write, so whether it happened cannot be determined'
     }
     return this.isRetry
       ? 'the coordinating replica of the first attempt cannot be reached, and only it knows whether the write happened'
@@ -367,7 +367,8 @@ function failureOf(code: RefusalCode): Failure {
   }
   if (code === 'not-current' || code === 'abstains') return NOT_CURRENT
   if (code === 'too-late') {
-    const why = 'the coordinating replica can no longer tell whether the first attempt happened; read the key'
+    const why =
+      'the coordinating replica can no longer tell whether the first attempt happened; a repetition could apply it twice'
     return { code: 'QUORATE_UNAVAILABLE', why, isFinal: true }
   }
   return { code: 'QUORATE_UNAVAILABLE', why: 'the coordinating replica refused the write' }

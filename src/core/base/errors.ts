@@ -97,6 +97,9 @@ export function brand(kind: { readonly prototype: object }, name: string): void 
   })
 }
 
+/** What a message says of one attempt or step. It is untrue of a call in which another one can have had an effect. */
+const NO_EFFECT = /; nothing was (?:sent|written|changed)/
+
 /** The error of a call that has failed. Its fields say what went wrong, and whether the call took effect. */
 export class QuorateError extends Error {
   static {
@@ -139,9 +142,13 @@ export class QuorateError extends Error {
   declare readonly write: readonly string[] | undefined
 
   constructor(code: ErrorCode, message: string, detail: ErrorDetail = {}) {
-    super(redact(message), detail.cause === undefined ? undefined : { cause: detail.cause })
+    const { outcome = 'none', cause } = detail
+    super(
+      redact(outcome === 'none' ? message : message.replace(NO_EFFECT, '')),
+      cause === undefined ? undefined : { cause },
+    )
     this.code = code
-    this.outcome = detail.outcome ?? 'none'
+    this.outcome = outcome
     this.retry = detail.retry ?? 'no'
     this.replicas = detail.replicas ?? {}
     this.reasons = detail.reasons ?? {}
@@ -188,7 +195,7 @@ function inJson(value: unknown): unknown {
     JSON.stringify(value)
     return value
   } catch {
-    return String(value)
+    return typeof value === 'bigint' ? String(value) : 'an object'
   }
 }
 
@@ -227,12 +234,12 @@ export function restated(error: QuorateError, changes: Partial<QuorateError>): Q
  */
 export function afterProgress(error: unknown, note = ''): unknown {
   if (!(error instanceof QuorateError) || error.outcome !== 'none') return error
-  return restated(error, { message: error.message.replace('; nothing was sent', '') + note, outcome: 'unknown' })
+  return restated(error, { message: error.message + note, outcome: 'unknown' })
 }
 
 /**
- * The error of a write with an `operation`. One that ended before the write began says nothing about earlier attempts.
- * @param wasSent whether this very call made one of them, so that it is in doubt even if its arguments are refused now
+ * The error of a write with an `operation`. An error from before the write began says nothing about earlier attempts.
+ * @param wasSent whether this very call has made an attempt, so that it is in doubt even if its arguments are refused now
  * @internal
  */
 export function ofRetry(error: unknown, operation: string | undefined, wasSent = false): unknown {

@@ -198,7 +198,7 @@ export class RegisterWrite extends RegisterOperation {
 
 const OUTCOME_UNKNOWN: Failure = {
   code: 'QUORATE_UNAVAILABLE',
-  why: 'so many changes followed the first attempt that its outcome is unknown; read the key',
+  why: 'so many changes followed the first attempt that its outcome is unknown; a repetition could apply it twice',
   isFinal: true,
 }
 

@@ -1,7 +1,7 @@
 /** The error class and the invariant: what they carry and what they print. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { invalid, QuorateError } from '../../../../src/core/base/errors.ts'
+import { invalid, ofRetry, QuorateError } from '../../../../src/core/base/errors.ts'
 import { invariant } from '../../../../src/core/base/invariant.ts'
 
 test('error: without detail it happened not at all, and trying again cannot help', () => {
@@ -58,11 +58,21 @@ test('codes: the ones that there are and the headings of docs/reference/errors.m
   expect(headings).toEqual(codes)
 })
 
-test('error: what the key has instead is printed, also where JSON has no word for it', () => {
-  const current = { value: { total: 5n }, revision: 2 }
-  const error = new QuorateError('QUORATE_CONDITION_FAILED', 'changed', { current })
+test.each([
+  ['a BigInt', 5n, '5'],
+  ['an object with a BigInt', { total: 5n }, 'an object'],
+  ['such an object without a prototype', Object.assign(Object.create(null) as object, { total: 5n }), 'an object'],
+  ['such an object with a field toString', { total: 5n, toString: 1, valueOf: 2 }, 'an object'],
+])('error: it can be logged as JSON if the key has %s', (_, value, printed) => {
+  const error = new QuorateError('QUORATE_CONDITION_FAILED', 'changed', { current: { value, revision: 2 } })
   expect(JSON.parse(JSON.stringify(error))).toMatchObject({
     code: 'QUORATE_CONDITION_FAILED',
-    current: { revision: 2 },
+    current: { value: printed, revision: 2 },
   })
+})
+
+test.each(['sent', 'written', 'changed'])('error: a retry in doubt does not say that nothing was %s', (what) => {
+  const error = new QuorateError('QUORATE_ABORTED', `the signal was aborted; nothing was ${what}`)
+  expect(error.message).toBe(`the signal was aborted; nothing was ${what}`)
+  expect(ofRetry(error, '1-2')).toMatchObject({ outcome: 'unknown', message: 'the signal was aborted' })
 })
