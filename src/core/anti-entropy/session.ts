@@ -41,7 +41,7 @@ import { TransferQueue, type TransferPositions } from './transfer-queue.ts'
 import { BusyKeys, type BusySource } from './busy-keys.ts'
 
 /**
- * `done`: no more differences were found. `silent`: the peer did not answer. `declined`: the peer refused.
+ * `done`: no more differences were found. `silent`: the peer did not answer in time. `declined`: the peer refused.
  * `bad-answer`: an answer failed the checks. The next session starts over with what still differs.
  */
 export type SessionOutcome = 'done' | 'silent' | 'declined' | 'bad-answer'
@@ -264,7 +264,7 @@ export class AntiEntropySession {
     return searching + this.#transfers.length === 0 && this.#busy.hasDiffering
   }
 
-  /** Whether the transfers of the next two round trips need more positions than are queued, and than so many searches may find. */
+  /** Whether the window has room in the next two round trips, beyond the queued positions and what this many searches may find. */
   #needs(searches: number): boolean {
     const { window, limits } = this.#config
     const positionBytes = Math.max(this.#offeredBytes ?? 0, ...this.#wantedBytes.values()) || limits.sizeBytesMax
@@ -423,7 +423,7 @@ function averaged(before: number | undefined, { records, done }: Pick<Transferre
   return before === undefined ? sizeBytes : before + (sizeBytes - before) / 8
 }
 
-/** Removes entries with the same n from the end of a list, until they count as `countMax`. */
+/** Removes entries with the same tree number from the end of a list, until they count as `countMax`. */
 function lastOf<Of>(
   list: AwaitedAnswer<Of>[],
   countMax: number,

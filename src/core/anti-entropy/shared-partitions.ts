@@ -50,8 +50,8 @@ export class SharedPartitions {
   }
 
   /**
-   * The common partitions of `peer` and this replica for keyspaces with this n, in ascending order. Empty if n is
-   * invalid.
+   * The common partitions of `peer` and this replica for keyspaces with this result of `treeNumberOf`, in ascending
+   * order. Empty if that number is invalid.
    */
   of(copies: number, { peer }: { readonly peer: number }): readonly number[] {
     const { layout } = this.#membership

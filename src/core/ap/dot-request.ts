@@ -104,7 +104,7 @@ export class DotRequest {
     return this.#askedAtMs
   }
 
-  /** Whether the caller has passed the identity of an earlier attempt. */
+  /** Whether the write has the identity of an earlier attempt: its caller's, or its own before it was restarted. */
   get isRetry(): boolean {
     return this.#attempt !== 'first'
   }
@@ -151,7 +151,17 @@ export class DotRequest {
     this.#sendTo(position, turn)
   }
 
-  /** The replica at this position cannot be reached. -1: none may assign the dot, or the one that has to is not known. */
+  /**
+   * The replica at this position cannot be reached. -1: none may assign the dot, or the one that has to is not known. That one is
+   * *gone* if all replicas of the key are known, and none is it. The first row that fits applies.
+   *
+   * | the write | then |
+   * | --- | --- |
+   * | is a retry whose replica is gone | searches the others for its earlier attempt |
+   * | has asked a replica that is not gone | waits for it, since a dot may exist |
+   * | has asked none, and one is about to connect | waits for that connection |
+   * | is any other | fails |
+   */
   #onNoReplica(position: number, turn: Turn): void {
     const write = this.#write
     const { view } = turn

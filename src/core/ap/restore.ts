@@ -57,7 +57,7 @@ export class Restore extends Get {
   }
 }
 
-/** Whether a read quorum lacks some saved version, and has no write that replaced it. */
+/** Whether a read quorum has no trace of some saved version, so that it was either lost, or deleted and collected. */
 export function isAbsent(records: {
   readonly saved: DottedRecord | LwwRecord
   readonly held: StoredRecord | undefined

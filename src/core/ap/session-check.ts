@@ -4,8 +4,8 @@
  * If a quorum's answers lack that state, there are three explanations. Another replica has it. Or it was deleted, and
  * its tombstone was collected. Or it lies on a disk that is out of the cluster. The read goes on without the state only
  * in the second case, for which it needs three pieces of evidence: no replica has a trace of it, no loss can have taken
- * all its copies, and the keyspace has had a collection or a drop. The first is enough if the read has the same result
- * with and without the state.
+ * all its copies, and the keyspace has had a collection or a drop. Having no trace is enough if the read has the same
+ * result with and without the state.
  */
 import { covers, hasDot, stampIn, type CausalContext } from '../model/records/causal-context.ts'
 import { wallOf } from '../model/records/hybrid-time.ts'

@@ -1,5 +1,6 @@
 /**
- * The latest round-trip times to each replica, split into the four legs on which staleness depends (W, A, R, S in PBS).
+ * The latest round-trip times to each replica, split into the four legs on which staleness depends: W, A, R and S in
+ * Probabilistically Bounded Staleness (PBS).
  *
  * A coordinator measures round trips with its own clock. To know when the replica received the request, it would need
  * synchronised clocks, as the authors of PBS had in Cassandra. Without them, the leg of the answer is estimated as half

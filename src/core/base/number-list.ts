@@ -2,7 +2,7 @@
  * Number arrays allocated at their exact size.
  *
  * A growing array reserves 17 elements at the first push, while a context has two to six. V8 also stores numbers
- * unboxed only in arrays that held a fraction from the start.
+ * unboxed only in arrays that held a fraction from the start, so the placeholder is -0.5.
  */
 
 /** Long enough for the operation list of a register. Longer arrays are rare. */
