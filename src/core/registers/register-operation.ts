@@ -101,7 +101,7 @@ export abstract class RegisterOperation extends Operation {
   readonly phases: Phases
   /** The round that serves it. */
   proposal: Round | undefined = undefined
-  /** Whether its last round was preempted. */
+  /** Whether a timeout is due to other writers of the key, and not to the replicas. */
   isPreempted = false
   isOver = false
   /** Whether it has ever waited for a round. Most reads never do. */
@@ -121,6 +121,12 @@ export abstract class RegisterOperation extends Operation {
 
   /** The round has succeeded, with this result for the operation. */
   abstract conclude(verdict: Verdict, round: Round, turn: Turn): void
+
+  /** This round serves it from now on. If the round has most of the call's time, races that were lost before do not explain a timeout. */
+  joined(round: Round, { monoMs }: Now): void {
+    this.proposal = round
+    if (monoMs - this.startedAtMs < this.deadlineMs - monoMs) this.isPreempted = false
+  }
 
   override enqueue(now: Now, step: Step): void {
     this.rounds.enqueue(this, now, step)
