@@ -98,7 +98,7 @@ export function brand(kind: { readonly prototype: object }, name: string): void 
 }
 
 /** What a message says of one attempt or step. It is untrue of a call in which another one can have had an effect. */
-const NO_EFFECT = /; nothing was (?:sent|written|changed)/
+const NO_EFFECT = /; nothing was (?:sent|written|changed|done)/
 
 /** The error of a call that has failed. Its fields say what went wrong, and whether the call took effect. */
 export class QuorateError extends Error {
@@ -195,7 +195,16 @@ function inJson(value: unknown): unknown {
     JSON.stringify(value)
     return value
   } catch {
-    return typeof value === 'bigint' ? String(value) : 'an object'
+    return withDigits(value)
+  }
+}
+
+/** A copy in which each `BigInt` is a text. */
+function withDigits(value: unknown): unknown {
+  try {
+    return JSON.parse(JSON.stringify(value, (_, part: unknown) => (typeof part === 'bigint' ? String(part) : part)))
+  } catch {
+    return 'an object'
   }
 }
 

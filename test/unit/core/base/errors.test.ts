@@ -60,9 +60,15 @@ test('codes: the ones that there are and the headings of docs/reference/errors.m
 
 test.each([
   ['a BigInt', 5n, '5'],
-  ['an object with a BigInt', { total: 5n }, 'an object'],
-  ['such an object without a prototype', Object.assign(Object.create(null) as object, { total: 5n }), 'an object'],
-  ['such an object with a field toString', { total: 5n, toString: 1, valueOf: 2 }, 'an object'],
+  ['an object with a BigInt', { total: 5n }, { total: '5' }],
+  ['an array of them', [1n, 2n], ['1', '2']],
+  ['such an object without a prototype', Object.assign(Object.create(null) as object, { total: 5n }), { total: '5' }],
+  [
+    'such an object with a field toString',
+    { total: 5n, toString: 1, valueOf: 2 },
+    { total: '5', toString: 1, valueOf: 2 },
+  ],
+  ['a value that throws', { toJSON: () => JSON.parse('') as unknown }, 'an object'],
 ])('error: it can be logged as JSON if the key has %s', (_, value, printed) => {
   const error = new QuorateError('QUORATE_CONDITION_FAILED', 'changed', { current: { value, revision: 2 } })
   expect(JSON.parse(JSON.stringify(error))).toMatchObject({
@@ -71,8 +77,11 @@ test.each([
   })
 })
 
-test.each(['sent', 'written', 'changed'])('error: a retry in doubt does not say that nothing was %s', (what) => {
-  const error = new QuorateError('QUORATE_ABORTED', `the signal was aborted; nothing was ${what}`)
-  expect(error.message).toBe(`the signal was aborted; nothing was ${what}`)
-  expect(ofRetry(error, '1-2')).toMatchObject({ outcome: 'unknown', message: 'the signal was aborted' })
-})
+test.each(['sent', 'written', 'changed', 'done'])(
+  'error: a retry in doubt does not say that nothing was %s',
+  (what) => {
+    const error = new QuorateError('QUORATE_ABORTED', `the signal was aborted; nothing was ${what}`)
+    expect(error.message).toBe(`the signal was aborted; nothing was ${what}`)
+    expect(ofRetry(error, '1-2')).toMatchObject({ outcome: 'unknown', message: 'the signal was aborted' })
+  },
+)
