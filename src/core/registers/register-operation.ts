@@ -17,6 +17,7 @@ import { Operation, type Failure } from '../requests/operation.ts'
 import type { Receipt } from '../requests/receipt.ts'
 import type { Turn } from '../requests/turn.ts'
 import type { Now, Step } from '../protocol/step.ts'
+import { ROUND_MS_MAX } from './retry.ts'
 
 export interface RegisterPlan {
   readonly keyspace: Keyspace
@@ -96,9 +97,6 @@ export interface Rounds {
   ): boolean
 }
 
-/** A lost race takes about a round trip. If it is this share of a timeout, the rest suffices for several rounds among healthy replicas. */
-const BLAMELESS_SHARE = 0.1
-
 export abstract class RegisterOperation extends Operation {
   readonly plan: RegisterPlan
   readonly phases: Phases
@@ -125,10 +123,10 @@ export abstract class RegisterOperation extends Operation {
   /** The round has succeeded, with this result for the operation. */
   abstract conclude(verdict: Verdict, round: Round, turn: Turn): void
 
-  /** This round serves it from now on. Lost races that have taken little of the call's time do not explain a timeout. */
+  /** This round serves it from now on. If the round has time enough, races that were lost before do not explain a timeout. */
   joined(round: Round, { monoMs }: Now): void {
     this.proposal = round
-    if (monoMs - this.startedAtMs < BLAMELESS_SHARE * this.timeoutMs) this.isPreempted = false
+    if (this.deadlineMs - monoMs >= ROUND_MS_MAX) this.isPreempted = false
   }
 
   override enqueue(now: Now, step: Step): void {

@@ -6,6 +6,8 @@
 export const PREPARE_HEDGE_MS = 50
 /** A preempted round that cannot be won ends this soon at the earliest, so that the other acceptors can answer. */
 export const PREEMPTED_MS_MIN = 10
+/** Among healthy replicas a round is won or lost within this time, also across regions. */
+export const ROUND_MS_MAX = 1_000
 
 /** A repair ends after this many preempted rounds in a row. Any round that succeeds repairs the register as well. */
 export const REPAIR_LOSSES_MAX = 2
