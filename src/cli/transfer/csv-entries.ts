@@ -1,6 +1,6 @@
 /** Reads entries from a CSV file. The header is the first row that names the key, so other rows can precede it. */
 import { Parser, type CsvError } from 'csv-parse'
-import { invalid, QuorateError, withoutStack } from '../../core/base/errors.ts'
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-text.ts'
@@ -130,12 +130,23 @@ async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {
   return rows
 }
 
+/**
+ * Takes rows of any width. csv-parse compares each row with the first that it has counted. Even with `relax_column_count` it makes
+ * an error for each that differs, which costs several times as much as the row. With the count at 0, each row is the first.
+ */
+class RaggedParser extends Parser {
+  override push(row: unknown): boolean {
+    Object.assign(this.info, { records: 0 })
+    return super.push(row)
+  }
+}
+
 async function* rowsOf(
   text: AsyncIterable<string> | readonly string[],
   { delimiter, isSpaced, hasEscapes }: CsvForm,
   charsMax: number,
 ): AsyncGenerator<Row[]> {
-  const parser = new Parser({
+  const parser = new RaggedParser({
     delimiter,
     quote: !hasEscapes,
     ltrim: isSpaced,
@@ -162,8 +173,7 @@ async function* rowsOf(
     for await (const piece of text) {
       chars += piece.length
       await new Promise<void>((resolve, reject) => {
-        // The parser makes an error for each row of another width than the first, also where it accepts the row.
-        withoutStack(() => parser.write(piece, (error) => (error ? reject(error) : resolve())))
+        parser.write(piece, (error) => (error ? reject(error) : resolve()))
       })
       if (chars > charsMax) throw tooLong(line, 'row', charsMax)
       const parsed = rows

@@ -345,8 +345,6 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
     words: [',', ';', '"', '""', '\n', '\r', ' ', '1', '.', "'", 'a,'],
     nestings: JSON_TEXT.nestings,
     bytesMax: 2 ** 18,
-    // csv-parse makes an error for each row of another width, and a whole piece is parsed before its first row is refused.
-    searchMs: 500,
     parse: imported([]),
   },
   histories: {
