@@ -65,16 +65,22 @@ const PERMANENT: ReadonlySet<unknown> = new Set<ErrorCode>([
   'QUORATE_UNAUTHORIZED',
   'QUORATE_FORBIDDEN',
 ])
-/** Errors that are reported only if they last for half a minute, since replicas may be starting. */
+/** Errors that are reported only if they last for `TRANSIENT_MS`, in any mix, since replicas may be starting. */
 const TRANSIENT: ReadonlySet<unknown> = new Set<ErrorCode>([
   'QUORATE_KEYSPACE_DROPPED',
   'QUORATE_OVERLOADED',
   'QUORATE_PREEMPTED',
+  'QUORATE_TIMEOUT',
   'QUORATE_UNAVAILABLE',
 ])
-const TRANSIENT_REPEATS = 30
-/** Another process was quicker, or has the lock. */
-const CONTENTION: ReadonlySet<unknown> = new Set<ErrorCode>(['QUORATE_CONDITION_FAILED', 'QUORATE_TIMEOUT'])
+const TRANSIENT_MS = 30_000
+
+/** Errors of one kind in a row, which are reported once. */
+interface Failing {
+  readonly kind: string
+  readonly sinceMs: number
+  isReported: boolean
+}
 
 export class Runner {
   readonly #plan: Plan
@@ -85,9 +91,7 @@ export class Runner {
   #seen: Settled | undefined
   /** This process's last attempt to settle a due time before its job, while its outcome is in doubt. */
   #attempt: string | undefined
-  /** The current error and its number of repeats, so that it is reported once. */
-  #failing: string | undefined
-  #failures = 0
+  #failing: Failing | undefined
   /** The settled time that was last reported as lying ahead. */
   #reportedDue: number | undefined
 
@@ -125,7 +129,14 @@ export class Runner {
     }
     const { leaseMs } = this.#plan
     const options = { timeoutMs: LOCK_WAIT_MS, signal: this.#stop, ...(leaseMs !== undefined && { leaseMs }) }
-    await withLock((lock) => this.#hold(lock), options)
+    let isAcquired = false
+    await withLock((lock) => {
+      isAcquired = true
+      return this.#hold(lock)
+    }, options).catch((error: unknown) => {
+      // A wait that times out is no failure: another process has the lock.
+      if (isAcquired || codeOf(error) !== 'QUORATE_TIMEOUT') throw error
+    })
   }
 
   /** A run that a wrong clock started early has spent all due times before its own. */
@@ -200,6 +211,7 @@ export class Runner {
 
   /** Records that the job has ended. While that fails, the lock keeps other processes from running it again. */
   async #finish(due: number, lock: Lock): Promise<void> {
+    this.#failing = undefined
     do {
       try {
         const { settled, revision } = await this.#readRegister()
@@ -214,9 +226,13 @@ export class Runner {
 
   #report(error: unknown): void {
     const code = codeOf(error)
-    this.#failures = code === this.#failing ? this.#failures + 1 : 1
-    this.#failing = code
-    if (CONTENTION.has(code) || this.#failures !== (TRANSIENT.has(code) ? TRANSIENT_REPEATS : 1)) return
+    const now = this.#host.nowMs()
+    const kind = TRANSIENT.has(code) ? 'transient' : code
+    if (this.#failing?.kind !== kind) this.#failing = { kind, sinceMs: now, isReported: false }
+    // A failed condition says only that another process was quicker.
+    if (this.#failing.isReported || code === 'QUORATE_CONDITION_FAILED') return
+    if (TRANSIENT.has(code) && now - this.#failing.sinceMs < TRANSIENT_MS) return
+    this.#failing.isReported = true
     this.#plan.failed(error)
   }
 }

@@ -4,6 +4,7 @@
 import { property, constantFrom, integer, record } from 'fast-check'
 import { expect, test } from 'vitest'
 import { every } from '../../../../src/adapters/schedule/timetable.ts'
+import type { ErrorCode } from '../../../../src/core/base/errors.ts'
 import { holds } from '../../../support/property.ts'
 import { START, World, type Run, type WorldOptions } from './world.ts'
 import { inOneWorld } from '../../../support/virtual-world.ts'
@@ -159,6 +160,53 @@ test('a lock that is lost every time: is told', async () => {
   world.locksEndMs.push(...Array.from({ length: 100 }, () => 0))
   await world.until(every(EVERY_MS)(START) + 50_000)
   expect(world.told.map(String)).toEqual([expect.stringContaining('lost before the run began')])
+})
+
+const OUTAGES: readonly { readonly codes: readonly ErrorCode[] }[] = [
+  { codes: ['QUORATE_TIMEOUT'] },
+  { codes: ['QUORATE_UNAVAILABLE'] },
+  { codes: ['QUORATE_UNAVAILABLE', 'QUORATE_TIMEOUT', 'QUORATE_PREEMPTED'] },
+]
+
+test.for(OUTAGES)('an outage with $codes: is told once, when it has lasted half a minute', async ({ codes }) => {
+  const world = new World({ ...CALM, processes: 1 })
+  for (const told of [0, 1]) {
+    const due = every(EVERY_MS)(world.nowMs)
+    await world.until(due - 1)
+    world.outage = codes
+    await world.until(due + 29_000)
+    expect(world.told).toHaveLength(told)
+    await world.until(due + 45_000)
+    expect(world.told).toHaveLength(told + 1)
+    await world.until(due + 3 * EVERY_MS)
+    world.outage = []
+    await world.until(due + 3.5 * EVERY_MS)
+    expect(world.told).toHaveLength(told + 1)
+    expect(world.runs.at(-1)?.due).toBe(due + 3 * EVERY_MS)
+  }
+})
+
+test('short outages before and after a long run: are not told', async () => {
+  const world = new World({ ...CALM, processes: 1, plan: { ...CALM.plan, atLeastOnce: true } })
+  const due = every(EVERY_MS)(START)
+  world.lastsMs = 40_000
+  for (const from of [due - 1, due + 44_000]) {
+    await world.until(from)
+    world.outage = ['QUORATE_TIMEOUT']
+    await world.until(from + 4_000)
+    world.outage = []
+  }
+  await world.until(due + 59_000)
+  expect(world.runs).toMatchObject([{ due, endedAt: expect.closeTo(due + 46_000, -3) as number }])
+  expect(world.told).toEqual([])
+})
+
+test('a long wait for the lock of a run in another process: is not told', async () => {
+  const world = new World({ ...CALM, plan: { ...CALM.plan, atLeastOnce: true } })
+  world.lastsMs = 5 * EVERY_MS
+  await world.until(START + 5 * EVERY_MS)
+  expect(world.runs).toHaveLength(1)
+  expect(world.told).toEqual([])
 })
 
 test('a clock that is ahead: others say so, and go on once the register is deleted', async () => {

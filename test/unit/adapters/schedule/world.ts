@@ -2,7 +2,7 @@
  * Processes that schedule one job, in simulated time: with clocks that differ, answers that are lost, locks that end early,
  * and deaths. One seed decides everything.
  */
-import { QuorateError } from '../../../../src/core/base/errors.ts'
+import { QuorateError, type ErrorCode } from '../../../../src/core/base/errors.ts'
 import { Random } from '../../../../src/core/base/random.ts'
 import { Runner, type Plan, type Settled, type Surroundings } from '../../../../src/adapters/schedule/runner.ts'
 import type { Lock, LockOptions } from '../../../../src/api/leadership/lock.ts'
@@ -50,6 +50,9 @@ export class World {
   lastsMs: number | undefined
   /** After how long each of the next locks is lost. */
   readonly locksEndMs: number[] = []
+  /** While it has codes, the calls on the register fail with them in turn, each after five seconds. */
+  outage: readonly ErrorCode[] = []
+  #refused = 0
   readonly #random: Random
   readonly #options: WorldOptions
   readonly #stops: AbortController[] = []
@@ -155,6 +158,12 @@ export class World {
 
   async #call<T>(process: number, apply: () => T): Promise<T> {
     await this.#alive(process, this.#after(1 + this.#random.below(30)))
+    const code = this.outage[this.#refused % this.outage.length]
+    if (code !== undefined) {
+      this.#refused++
+      await this.#alive(process, this.#after(5_000))
+      throw new QuorateError(code, 'outage')
+    }
     const doubtful = this.#doubtful
     this.#doubtful = undefined
     if (doubtful !== undefined && this.#random.below(2) === 0) doubtful()
