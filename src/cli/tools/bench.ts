@@ -33,7 +33,7 @@ name another network. Add --only real to run those combinations on real processe
 Environment variables alone never select a running cluster. If the cluster has a secret, set QUORATE_SECRET.
 A combination that cannot run is left out with a note. Ctrl-C prints what has been measured.
 Lists are separated by commas, and the word all selects all NAMES. The command exits with 1 if the store broke a guarantee,
-or if a run could not be completed.`,
+or if a run could not be completed. To compare levels for the calls that your own program makes, use quorate advise.`,
   examples: [
     'quorate bench --only headline',
     'quorate bench --only headline --round-trips 12,70,75 --read-percent 90',
