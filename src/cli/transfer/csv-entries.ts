@@ -1,6 +1,6 @@
 /** Reads entries from a CSV file. The header is the first row that names the key, so other rows can precede it. */
 import { Parser, type CsvError } from 'csv-parse'
-import { invalid, QuorateError } from '../../core/base/errors.ts'
+import { invalid, QuorateError, withoutStack } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-text.ts'
@@ -16,6 +16,8 @@ const DELIMITERS = [',', ';', '\t', '|'] as const
 const ROWS_ABOVE = 30
 /** As in spreadsheets. */
 const COLUMNS_MAX = 16_384
+/** The parser gets the text in small pieces, so that it stops soon after the last row that is wanted, or one that is refused. */
+const PIECE = /.{1,4096}/gsu
 
 const NULL_CELL = '\\N'
 const LIKE_TITLES = 'rows that resemble the titles are imported as entries. If files were joined, import each by itself'
@@ -82,6 +84,8 @@ interface CsvForm {
   readonly isSpaced: boolean
   /** Whether it is the text of a database, without quoted titles. A quote is then an ordinary character. */
   readonly hasEscapes: boolean
+  /** The number of cells that most rows are likely to have. It affects only the speed. */
+  readonly width: number
 }
 
 /** Chooses the delimiter that gives the header the most cells. */
@@ -89,12 +93,12 @@ async function formOf(head: string, titles: Titles, isDump: boolean): Promise<Cs
   let best: (CsvForm & { readonly cells: number }) | undefined
   let widest: Row | undefined
   for (const delimiter of DELIMITERS) {
-    const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"') }
+    const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"'), width: 1 }
     const rows = await firstRows(head, form)
     const found = rows.find(({ cells }) => titles.areIn(cells))?.cells ?? []
     if (found.length > (best?.cells ?? 0)) {
       const isSpaced = found.length > 1 && found.slice(1).every((title) => title.startsWith(' '))
-      best = { ...form, isSpaced, cells: found.length }
+      best = { ...form, isSpaced, width: rows.at(-1)?.cells.length ?? 1, cells: found.length }
     }
     for (const row of rows) if (row.cells.length > (widest?.cells.length ?? 0)) widest = row
   }
@@ -117,10 +121,8 @@ async function formOf(head: string, titles: Titles, isDump: boolean): Promise<Cs
 async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {
   const rows: Row[] = []
   const whole = head.slice(0, Math.max(head.lastIndexOf('\n'), head.lastIndexOf('\r')) + 1) || head
-  // In small pieces, so that the parser stops soon after the rows that are needed.
-  const pieces = whole.match(/.{1,4096}/gsu) ?? []
   try {
-    for await (const batch of rowsOf(pieces, form, Infinity)) {
+    for await (const batch of rowsOf([whole], form, Infinity)) {
       rows.push(...batch.slice(0, ROWS_ABOVE - rows.length))
       if (rows.length === ROWS_ABOVE) break
     }
@@ -130,23 +132,12 @@ async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {
   return rows
 }
 
-/**
- * Takes rows of any width. csv-parse compares each row with the first that it has counted. Even with `relax_column_count` it makes
- * an error for each that differs, which costs several times as much as the row. With the count at 0, each row is the first.
- */
-class RaggedParser extends Parser {
-  override push(row: unknown): boolean {
-    Object.assign(this.info, { records: 0 })
-    return super.push(row)
-  }
-}
-
 async function* rowsOf(
   text: AsyncIterable<string> | readonly string[],
-  { delimiter, isSpaced, hasEscapes }: CsvForm,
+  { delimiter, isSpaced, hasEscapes, width }: CsvForm,
   charsMax: number,
 ): AsyncGenerator<Row[]> {
-  const parser = new RaggedParser({
+  const parser = new Parser({
     delimiter,
     quote: !hasEscapes,
     ltrim: isSpaced,
@@ -154,7 +145,11 @@ async function* rowsOf(
     relax_column_count: true,
     skip_empty_lines: true,
     raw: true,
+    from: 2,
   })
+  // The parser makes a costly error for each row of another width than its first, also where it accepts the row. So the first is
+  // one of the usual width, which `from` leaves out, and not a line above the titles.
+  parser.write(`-${delimiter.repeat(width - 1)}\n`)
   let rows: Row[] = []
   let line = 1
   /** Characters since the end of the last row. */
@@ -170,10 +165,10 @@ async function* rowsOf(
   // The error also rejects the pending write of a piece.
   ended.catch(() => {})
   try {
-    for await (const piece of text) {
+    for await (const piece of inPieces(text)) {
       chars += piece.length
       await new Promise<void>((resolve, reject) => {
-        parser.write(piece, (error) => (error ? reject(error) : resolve()))
+        withoutStack(() => parser.write(piece, (error) => (error ? reject(error) : resolve())))
       })
       if (chars > charsMax) throw tooLong(line, 'row', charsMax)
       const parsed = rows
@@ -189,6 +184,10 @@ async function* rowsOf(
     throw faultAt(line + skipped, problemOf(error as CsvError) + (delimiter === '\t' ? `; ${IF_DUMP}` : ''))
   }
   yield rows
+}
+
+async function* inPieces(text: AsyncIterable<string> | readonly string[]): AsyncGenerator<string> {
+  for await (const part of text) yield* part.match(PIECE) ?? []
 }
 
 function problemOf({ code, message }: CsvError): string {

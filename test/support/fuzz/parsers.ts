@@ -345,6 +345,8 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
     words: [',', ';', '"', '""', '\n', '\r', ' ', '1', '.', "'", 'a,'],
     nestings: JSON_TEXT.nestings,
     bytesMax: 2 ** 18,
+    // csv-parse makes an error for each row of another width than the usual one, and blank rows of any width are accepted.
+    searchMs: 500,
     parse: imported([]),
   },
   histories: {
