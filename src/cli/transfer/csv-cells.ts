@@ -16,6 +16,8 @@ export const KEY_COLUMN = 'key'
 /** If this is the only column beside the key, its cells are the values, and not fields of objects. */
 export const VALUE_COLUMN = 'value'
 export const REST_COLUMN = '*'
+/** The last title of a file that `quorate export` has written. */
+export const OWN_TITLE: string = `${REST_COLUMN}:json`
 
 export function titleOf({ name, kind }: Column): string {
   return kind === 'text' ? name : `${name}:${kind}`

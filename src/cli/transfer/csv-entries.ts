@@ -1,36 +1,22 @@
-/** Reads entries from a CSV file. The header is the first row that names the key, so other rows can precede it. */
-import { Parser, type CsvError } from 'csv-parse'
-import { invalid, QuorateError, withoutStack } from '../../core/base/errors.ts'
+/** Reads entries from a CSV file. */
+import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-text.ts'
-import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
+import { columnOf, KEY_COLUMN, OWN_TITLE, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
+import { formOf, lower, Titles } from './csv-header.ts'
+import { IF_DUMP, isBlank, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
-import { faultAt, newlinesIn, tooLong } from '../../runtime/system/text-file.ts'
+import { faultAt } from '../../runtime/system/text-file.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
 import { checkJsonSize } from './json-size.ts'
-import { refuseDump } from './other-stores.ts'
 
-const DELIMITERS = [',', ';', '\t', '|'] as const
-/** The most rows before the header. */
-const ROWS_ABOVE = 30
 /** As in spreadsheets. */
 const COLUMNS_MAX = 16_384
-/** The parser gets the text in small pieces, so that it stops soon after the last row that is wanted, or one that is refused. */
-const PIECE = /.{1,4096}/gsu
-
 const NULL_CELL = '\\N'
 const LIKE_TITLES = 'rows that resemble the titles are imported as entries. If files were joined, import each by itself'
 const ESCAPE = /\\([\\bfnrtv0])/g
 const ESCAPED: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', 0: '\0' }
-const IF_DUMP =
-  "if PostgreSQL's COPY or MySQL has written the file as text, give --format dump, or export with COPY … (FORMAT csv, HEADER)"
-
-interface Row {
-  readonly line: number
-  readonly cells: readonly string[]
-  readonly raw: string
-}
 
 /** @param head the beginning of the text. */
 export async function* csvEntries(
@@ -45,7 +31,7 @@ export async function* csvEntries(
   yield* entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
     if (row.cells.length > COLUMNS_MAX)
       throw faultAt(row.line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
-    if (row.cells.every((cell) => cell.trim() === '')) return undefined
+    if (isBlank(row)) return undefined
     const kind = table?.kindOf(row)
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
     if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
@@ -57,145 +43,6 @@ export async function* csvEntries(
   if (last !== undefined && isRowOfTotals(last.cells)) {
     options.omissions.note('the last row looks like one of totals, and was imported as an entry', last.line)
   }
-}
-
-/** The columns that the header must contain. */
-class Titles {
-  readonly key: readonly string[]
-
-  constructor({ keyFields }: ReadOptions) {
-    this.key = keyFields.length > 0 ? keyFields : [KEY_COLUMN]
-  }
-
-  areIn(cells: readonly string[]): boolean {
-    const names = new Set(cells.map((cell) => lower(columnOf(cell).name)))
-    return this.key.every((name) => names.has(lower(name)))
-  }
-}
-
-function lower(name: string): string {
-  return name.trim().toLowerCase()
-}
-
-/** The CSV dialect of a file. */
-interface CsvForm {
-  readonly delimiter: string
-  /** Whether a space follows each delimiter. */
-  readonly isSpaced: boolean
-  /** Whether it is the text of a database, without quoted titles. A quote is then an ordinary character. */
-  readonly hasEscapes: boolean
-  /** The number of cells that most rows are likely to have. It affects only the speed. */
-  readonly width: number
-}
-
-/** Chooses the delimiter that gives the header the most cells. */
-async function formOf(head: string, titles: Titles, isDump: boolean): Promise<CsvForm> {
-  let best: (CsvForm & { readonly cells: number }) | undefined
-  let widest: Row | undefined
-  for (const delimiter of DELIMITERS) {
-    const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"'), width: 1 }
-    const rows = await firstRows(head, form)
-    const found = rows.find(({ cells }) => titles.areIn(cells))?.cells ?? []
-    if (found.length > (best?.cells ?? 0)) {
-      const isSpaced = found.length > 1 && found.slice(1).every((title) => title.startsWith(' '))
-      best = { ...form, isSpaced, width: rows.at(-1)?.cells.length ?? 1, cells: found.length }
-    }
-    for (const row of rows) if (row.cells.length > (widest?.cells.length ?? 0)) widest = row
-  }
-  if (best !== undefined) return best
-  refuseDump(head)
-  const json = head.search(/^[[{]\s*["{]/m)
-  if (json > 0)
-    throw faultAt(
-      1,
-      `this is no JSON, which begins in line ${newlinesIn(head.slice(0, json)) + 1}: remove the lines above that`,
-    )
-  const there = widest?.cells.map((cell) => shown(cell)).join(', ') ?? 'nothing'
-  const wanted = titles.key.map((name) => shown(name)).join(' and ')
-  throw faultAt(
-    widest?.line ?? 1,
-    `no column has the title ${wanted}. Add a header if there is none, or name the column with the key by --key; found: ${there}`,
-  )
-}
-
-async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {
-  const rows: Row[] = []
-  const whole = head.slice(0, Math.max(head.lastIndexOf('\n'), head.lastIndexOf('\r')) + 1) || head
-  try {
-    for await (const batch of rowsOf([whole], form, Infinity)) {
-      rows.push(...batch.slice(0, ROWS_ABOVE - rows.length))
-      if (rows.length === ROWS_ABOVE) break
-    }
-  } catch {
-    // With the wrong delimiter quotes can appear within cells, and the head can end within a cell.
-  }
-  return rows
-}
-
-async function* rowsOf(
-  text: AsyncIterable<string> | readonly string[],
-  { delimiter, isSpaced, hasEscapes, width }: CsvForm,
-  charsMax: number,
-): AsyncGenerator<Row[]> {
-  const parser = new Parser({
-    delimiter,
-    quote: !hasEscapes,
-    ltrim: isSpaced,
-    record_delimiter: ['\r\n', '\n', '\r'],
-    relax_column_count: true,
-    skip_empty_lines: true,
-    raw: true,
-    from: 2,
-  })
-  // The parser makes a costly error for each row of another width than its first, also where it accepts the row. So the first is
-  // one of the usual width, which `from` leaves out, and not a line above the titles.
-  parser.write(`-${delimiter.repeat(width - 1)}\n`)
-  let rows: Row[] = []
-  let line = 1
-  /** Characters since the end of the last row. */
-  let chars = 0
-  parser.on('data', ({ record: cells, raw }: { readonly record: readonly string[]; readonly raw: string }) => {
-    chars = 0
-    const own = raw.replace(/^[\r\n]+/, '')
-    line += raw.length - own.length
-    rows.push({ line, cells, raw: own })
-    line += 1 + cells.reduce((lines, cell) => lines + newlinesIn(cell), 0)
-  })
-  const ended = new Promise<void>((resolve, reject) => parser.once('end', resolve).once('error', reject))
-  // The error also rejects the pending write of a piece.
-  ended.catch(() => {})
-  try {
-    for await (const piece of inPieces(text)) {
-      chars += piece.length
-      await new Promise<void>((resolve, reject) => {
-        withoutStack(() => parser.write(piece, (error) => (error ? reject(error) : resolve())))
-      })
-      if (chars > charsMax) throw tooLong(line, 'row', charsMax)
-      const parsed = rows
-      rows = []
-      yield parsed
-    }
-    parser.end()
-    await ended
-  } catch (error) {
-    yield rows
-    if (error instanceof QuorateError) throw error
-    const skipped = /^[\r\n]*/.exec(((error as CsvError)['raw'] as string | undefined) ?? '')?.[0].length ?? 0
-    throw faultAt(line + skipped, problemOf(error as CsvError) + (delimiter === '\t' ? `; ${IF_DUMP}` : ''))
-  }
-  yield rows
-}
-
-async function* inPieces(text: AsyncIterable<string> | readonly string[]): AsyncGenerator<string> {
-  for await (const part of text) yield* part.match(PIECE) ?? []
-}
-
-function problemOf({ code, message }: CsvError): string {
-  if (code === 'CSV_QUOTE_NOT_CLOSED')
-    return 'the file ends within a cell that has an opening quote, but no closing one'
-  if (code === 'INVALID_OPENING_QUOTE') return 'an unquoted cell contains a quote: quote the cell, and double the quote'
-  if (code === 'CSV_INVALID_CLOSING_QUOTE') return 'text follows the quote that ends a cell: write two quotes for one'
-  return message.replaceAll(/\s+/g, ' ')
 }
 
 type TableOptions = ReadOptions & CsvForm
@@ -246,7 +93,7 @@ class Table {
   kindOf({ cells }: Row): 'titles' | 'entry like the titles' | 'entry' {
     if (!cells.some((cell) => lower(cell) === this.#keyTitle)) return 'entry'
     const names = cells.map((cell) => columnOf(cell).name.trim())
-    if (this.#isOwn && names[0] === KEY_COLUMN && cells.at(-1) === `${REST_COLUMN}:json`) return 'titles'
+    if (this.#isOwn && names[0] === KEY_COLUMN && cells.at(-1) === OWN_TITLE) return 'titles'
     const columns = this.#columns
     const given = new Set(names.map(lower))
     if (cells.length !== columns.length || !columns.every(({ name }) => given.has(lower(name)))) return 'entry'

@@ -1,6 +1,6 @@
 /** Writes entries as CSV rows for spreadsheets, with one column for each field of the first entries. */
 import { valueText } from '../../http/json/json-text.ts'
-import { guarded, KEY_COLUMN, REST_COLUMN, titleOf, VALUE_COLUMN, type CellKind, type Column } from './csv-cells.ts'
+import { guarded, KEY_COLUMN, OWN_TITLE, titleOf, VALUE_COLUMN, type CellKind, type Column } from './csv-cells.ts'
 import { isJson } from './json-lines.ts'
 import type { Form, OutgoingVersion } from './outgoing.ts'
 import { entryCount } from '../terminal/progress.ts'
@@ -58,7 +58,7 @@ class Rows {
 
   /** Begins with a byte-order mark: without one, Excel takes UTF-8 for a code page. */
   get titles(): string {
-    return `\uFEFF${rowOf([KEY_COLUMN, ...this.#columns.map(titleOf), `${REST_COLUMN}:json`])}`
+    return `\uFEFF${rowOf([KEY_COLUMN, ...this.#columns.map(titleOf), OWN_TITLE])}`
   }
 
   row(key: string, value: unknown): string {

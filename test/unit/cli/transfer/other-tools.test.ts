@@ -147,3 +147,23 @@ test.for([
 test.for(['\n', '\r\n', '\r'])('empty lines that end with %j: count as lines', async (end) => {
   expect((await read(['', 'key,value', '', '', 'a,1', 'b,2', '', 'c,3'].join(end))).lines).toEqual([5, 6, 8])
 })
+
+test.for([
+  ['Sorted by,sku\n\nsku,name\na,Apple\n', 3, 1],
+  ['SKU,"two\nlines"\r\nDate,2027-01-01\r\n,\r\nsku,amount\r\na,5\r\n', 5, 1],
+  ['Report\nsku\n\nsku,name,price\na,Apple,1\n', 4, 2],
+] as const)('a caption that names the key, %j: is refused before any entry', async ([text, line, caption]) => {
+  const { entries, problem } = await read(text, { key: ['sku'] })
+  expect(entries).toEqual({})
+  expect(problem).toMatch(`line ${line}: this row and line ${caption} both name the key`)
+})
+
+test.for([
+  ['in a row without a blank one before it', 'key,value\na,"1\n2"\nb,key\nc,3\n'],
+  ['in a file with a blank line after each row', 'key,value\r\r\na,1\r\r\nb,key\r\r\nc,3\r\r\n'],
+  ['in a repeated header', 'key,value\na,1\n\nkey,value\nb,key\nc,3\n'],
+  ['in an export', 'key,value,*:json\na,1,\n\nb,key,\nc,3,\n'],
+] as const)('the title of the key %s: is no second header', async ([, text]) => {
+  const { entries, problem } = await read(text)
+  expect({ keys: Object.keys(entries), problem }).toEqual({ keys: ['a', 'b', 'c'], problem: undefined })
+})
