@@ -7,6 +7,7 @@ import { checkFields, checkName } from '../core/model/options/options.ts'
 import type { Lock } from '../api/leadership/lock.ts'
 import { checkLease } from '../api/leadership/seat.ts'
 import type { Store } from '../api/node/store.ts'
+import { performance } from '../runtime/system/timers.ts'
 import { reportUncaught } from '../runtime/system/uncaught-errors.ts'
 import { Runner, type Plan, type Settled } from './schedule/runner.ts'
 import { at, every, type DueTimes } from './schedule/timetable.ts'
@@ -36,7 +37,8 @@ export interface ScheduleOptions {
    */
   readonly leaseMs?: number | undefined
   /**
-   * Receives the job's exceptions, and errors that keep it from running for half a minute. Process warnings by default.
+   * Receives the job's exceptions, and errors that keep it from running for half a minute. Such an error, or the loss of the
+   * lock, is reported once while it repeats. Process warnings by default.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }
@@ -93,6 +95,7 @@ export function once(
     {
       registers: { get: (key) => registers().get(key), put: (key, value, how) => registers().put(key, value, how) },
       nowMs: Date.now,
+      monoMs: () => performance.now(),
       sleep,
       withLock: (work, held) => store.withLock(lock, work, held),
     },

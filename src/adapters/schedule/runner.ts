@@ -30,6 +30,8 @@ export interface Settled {
 
 export interface Surroundings {
   readonly nowMs: () => number
+  /** A clock that nobody sets. */
+  readonly monoMs: () => number
   /** Resolves early if the signal is aborted. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
   readonly registers: Pick<CpKeyspace<Settled>, 'get' | 'put'>
@@ -74,6 +76,8 @@ const TRANSIENT: ReadonlySet<unknown> = new Set<ErrorCode>([
   'QUORATE_UNAVAILABLE',
 ])
 const TRANSIENT_MS = 30_000
+/** The kind of all transient errors. Any other error is a kind of its own. */
+const OUTAGE = 'outage'
 
 /** Errors of one kind in a row, which are reported once. */
 interface Failing {
@@ -119,7 +123,9 @@ export class Runner {
 
   async #turn(): Promise<void> {
     const { nowMs, sleep, withLock } = this.#host
-    if (this.#seen === undefined || this.#dueNow(this.#seen) !== undefined) await this.#readRegister()
+    // Only an answer ends an outage, also if the due time has passed by more than `lateMs` meanwhile.
+    const isInDoubt = this.#failing?.kind === OUTAGE
+    if (isInDoubt || this.#seen === undefined || this.#dueNow(this.#seen) !== undefined) await this.#readRegister()
     const seen = this.#seen
     if (seen === undefined) return
     if (this.#dueNow(seen) === undefined) {
@@ -134,8 +140,9 @@ export class Runner {
       isAcquired = true
       return this.#hold(lock)
     }, options).catch((error: unknown) => {
-      // A wait that times out is no failure: another process has the lock.
+      // A wait that times out is no failure, since a run in another process can take any time.
       if (isAcquired || codeOf(error) !== 'QUORATE_TIMEOUT') throw error
+      return sleep(RETRY_MS, this.#stop)
     })
   }
 
@@ -211,7 +218,8 @@ export class Runner {
 
   /** Records that the job has ended. While that fails, the lock keeps other processes from running it again. */
   async #finish(due: number, lock: Lock): Promise<void> {
-    this.#failing = undefined
+    // The job could begin, so an outage before it is over.
+    if (this.#failing?.kind === OUTAGE) this.#failing = undefined
     do {
       try {
         const { settled, revision } = await this.#readRegister()
@@ -226,12 +234,12 @@ export class Runner {
 
   #report(error: unknown): void {
     const code = codeOf(error)
-    const now = this.#host.nowMs()
-    const kind = TRANSIENT.has(code) ? 'transient' : code
+    const now = this.#host.monoMs()
+    const kind = TRANSIENT.has(code) ? OUTAGE : code
     if (this.#failing?.kind !== kind) this.#failing = { kind, sinceMs: now, isReported: false }
     // A failed condition says only that another process was quicker.
     if (this.#failing.isReported || code === 'QUORATE_CONDITION_FAILED') return
-    if (TRANSIENT.has(code) && now - this.#failing.sinceMs < TRANSIENT_MS) return
+    if (kind === OUTAGE && now - this.#failing.sinceMs < TRANSIENT_MS) return
     this.#failing.isReported = true
     this.#plan.failed(error)
   }

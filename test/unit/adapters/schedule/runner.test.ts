@@ -186,6 +186,39 @@ test.for(OUTAGES)('an outage with $codes: is told once, when it has lasted half 
   }
 })
 
+test.for([-3_600_000, 3_600_000])('a clock that is set by %i ms in an outage: does not move its report', async (ms) => {
+  const world = new World({ ...CALM, processes: 1 })
+  world.outage = ['QUORATE_UNAVAILABLE']
+  await world.until(START + 8_000)
+  world.stepMs = ms
+  await world.until(START + 29_000)
+  expect(world.told).toEqual([])
+  await world.until(START + 45_000)
+  expect(world.told).toHaveLength(1)
+})
+
+test('an outage that outlasts lateMs: is told, and the next due time has its run', async () => {
+  const world = new World({ ...CALM, processes: 1, plan: { ...CALM.plan, lateMs: 2_000 } })
+  const due = every(EVERY_MS)(START)
+  await world.until(due - 1)
+  world.outage = ['QUORATE_UNAVAILABLE']
+  await world.until(due + 45_000)
+  expect(world.told).toHaveLength(1)
+  world.outage = []
+  await world.until(due + 1.5 * EVERY_MS)
+  expect(world.runs.map((run) => run.due)).toEqual([due + EVERY_MS])
+})
+
+test('runs in a row that end although their lock is lost: are told once', async () => {
+  const world = new World({ ...CALM, processes: 1, plan: { ...CALM.plan, next: every(1_000), atLeastOnce: true } })
+  world.lastsMs = 500
+  world.jobsIgnoreLoss = true
+  world.locksEndMs.push(...Array.from({ length: 100 }, () => 200))
+  await world.until(START + 20_000)
+  expect(world.runs.length).toBeGreaterThan(5)
+  expect(world.told).toMatchObject([{ code: 'QUORATE_FENCED' }])
+})
+
 test('short outages before and after a long run: are not told', async () => {
   const world = new World({ ...CALM, processes: 1, plan: { ...CALM.plan, atLeastOnce: true } })
   const due = every(EVERY_MS)(START)

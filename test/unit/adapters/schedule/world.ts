@@ -46,8 +46,12 @@ export class World {
   readonly runs: Run[] = []
   readonly told: unknown[] = []
   nowMs = START
+  /** How far all wall clocks have been set. */
+  stepMs = 0
   /** How long each run takes, instead of a drawn time. */
   lastsMs: number | undefined
+  /** Whether a run that is interrupted returns as if it had ended. */
+  jobsIgnoreLoss = false
   /** After how long each of the next locks is lost. */
   readonly locksEndMs: number[] = []
   /** While it has codes, the calls on the register fail with them in turn, each after five seconds. */
@@ -118,7 +122,8 @@ export class World {
     this.#stops.push(stop)
     const skew = this.#random.below(2 * this.#options.skewMs + 1) - this.#options.skewMs
     const around: Surroundings = {
-      nowMs: () => this.nowMs + skew,
+      nowMs: () => this.nowMs + skew + this.stepMs,
+      monoMs: () => this.nowMs,
       sleep: (ms, signal) => this.#alive(process, this.#sleep(ms, signal)),
       registers: {
         get: () => this.#call(process, () => ({ ...this.#stored, found: true }) as Register<Settled>),
@@ -145,7 +150,7 @@ export class World {
     this.runs.push(run)
     await this.#alive(process, this.#sleep(this.lastsMs ?? this.#random.below(this.#options.jobMs), lock.signal))
     if (!lock.signal.aborted) run.endedAt = this.nowMs
-    return !lock.signal.aborted
+    return this.jobsIgnoreLoss || !lock.signal.aborted
   }
 
   #write(value: Settled, ifRevision: number): { revision: number } {
