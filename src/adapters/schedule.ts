@@ -37,8 +37,8 @@ export interface ScheduleOptions {
    */
   readonly leaseMs?: number | undefined
   /**
-   * Receives the job's exceptions, and errors that keep it from running for half a minute. Such an error, or the loss of the
-   * lock, is reported once while it repeats. Process warnings by default.
+   * Receives the job's exceptions, and errors that keep it from running for half a minute. If runs follow each other without a
+   * pause and keep losing their lock, that is reported once. Process warnings by default.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }

@@ -19,33 +19,35 @@ export class Titles {
   }
 
   areIn(cells: readonly string[]): boolean {
-    const names = new Set(cells.map((cell) => lower(columnOf(cell).name)))
+    const names = new Set(cells.map(nameOf))
     return this.key.every((name) => names.has(lower(name)))
   }
 
-  /** A caption such as `Sorted by,sku` names the key too. Throws if a later block of rows begins with other titles that do. */
-  checkAreClear(rows: readonly Row[]): void {
-    const filled = rows.filter((row) => !isBlank(row))
-    const header = filled.find(({ cells }) => this.areIn(cells))
+  /**
+   * A caption such as `Sorted by,sku` names the key too. Throws if other titles that do so follow a blank line: as the next row, or
+   * with the key's title where a key would be. Elsewhere such a cell is an ordinary value, as `ID` is for Idaho.
+   */
+  checkAreClear([header, ...rows]: readonly Row[]): void {
     if (header === undefined || header.cells.at(-1) === OWN_TITLE) return
-    const known = new Set(header.cells.map(lower))
-    const other = filled.find(({ line, cells }, at) => {
-      const beginsBlock = line > header.line && !follows(filled, at) && follows(filled, at + 1)
-      return beginsBlock && this.areIn(cells) && cells.some((cell) => cell.trim() !== '' && !known.has(lower(cell)))
+    const names = header.cells.map(nameOf)
+    const known = new Set(['', ...names])
+    const keyAt = names.indexOf(lower(this.key[0] as string))
+    const other = rows.find(({ line, cells }, at) => {
+      const before = rows[at - 1] ?? header
+      if (line === before.line + linesIn(before.cells) || !this.areIn(cells)) return false
+      const isPlaced = before === header || nameOf(cells[keyAt] ?? '') === names[keyAt]
+      return isPlaced && cells.some((cell) => !known.has(nameOf(cell)))
     })
     if (other === undefined) return
-    const remedy = 'remove the lines above it if it has the titles, and otherwise the blank line before it'
-    throw faultAt(
-      other.line,
-      `this row and line ${header.line} both name the key, and either can be the header: ${remedy}`,
-    )
+    const problem = `this row and line ${header.line} both name the key, and either can be the header`
+    const remedy =
+      'if this is an entry, remove the blank line before it; if it has the titles, remove the caption above'
+    throw faultAt(other.line, `${problem}: ${remedy}`)
   }
 }
 
-/** Whether this row begins in the line after the one before it. */
-function follows(rows: readonly Row[], at: number): boolean {
-  const [before, row] = [rows[at - 1], rows[at]]
-  return before !== undefined && row?.line === before.line + linesIn(before.cells)
+function nameOf(title: string): string {
+  return lower(columnOf(title).name)
 }
 
 export function lower(name: string): string {
@@ -54,20 +56,22 @@ export function lower(name: string): string {
 
 /** Chooses the delimiter that gives the header the most cells. */
 export async function formOf(head: string, titles: Titles, isDump: boolean): Promise<CsvForm> {
-  let best: { readonly form: CsvForm; readonly cells: number; readonly rows: readonly Row[] } | undefined
+  let best: { readonly form: CsvForm; readonly cells: number; readonly table: readonly Row[] } | undefined
   let widest: Row | undefined
   for (const delimiter of DELIMITERS) {
     const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"'), width: 1 }
     const rows = await firstRows(head, form)
-    const found = rows.find(({ cells }) => titles.areIn(cells))?.cells ?? []
+    const begin = rows.findIndex(({ cells }) => titles.areIn(cells))
+    const table = begin < 0 ? [] : rows.slice(begin).filter((row) => !isBlank(row))
+    const found = table[0]?.cells ?? []
     if (found.length > (best?.cells ?? 0)) {
       const isSpaced = found.length > 1 && found.slice(1).every((title) => title.startsWith(' '))
-      best = { form: { ...form, isSpaced, width: rows.at(-1)?.cells.length ?? 1 }, cells: found.length, rows }
+      best = { form: { ...form, isSpaced, width: medianWidthOf(table) }, cells: found.length, table }
     }
     for (const row of rows) if (row.cells.length > (widest?.cells.length ?? 0)) widest = row
   }
   if (best !== undefined) {
-    titles.checkAreClear(best.rows)
+    titles.checkAreClear(best.table)
     return best.form
   }
   refuseDump(head)
@@ -83,6 +87,10 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
     widest?.line ?? 1,
     `no column has the title ${wanted}. Add a header if there is none, or name the column with the key by --key; found: ${there}`,
   )
+}
+
+function medianWidthOf(rows: readonly Row[]): number {
+  return rows.map(({ cells }) => cells.length).toSorted((a, b) => a - b)[Math.floor(rows.length / 2)] ?? 1
 }
 
 async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {

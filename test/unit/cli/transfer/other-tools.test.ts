@@ -151,6 +151,7 @@ test.for(['\n', '\r\n', '\r'])('empty lines that end with %j: count as lines', a
 test.for([
   ['Sorted by,sku\n\nsku,name\na,Apple\n', 3, 1],
   ['SKU,"two\nlines"\r\nDate,2027-01-01\r\n,\r\nsku,amount\r\na,5\r\n', 5, 1],
+  ['Sorted by,sku\r\r\nsku,name\r\r\na,Apple\r\r\n', 3, 1],
   ['Report\nsku\n\nsku,name,price\na,Apple,1\n', 4, 2],
 ] as const)('a caption that names the key, %j: is refused before any entry', async ([text, line, caption]) => {
   const { entries, problem } = await read(text, { key: ['sku'] })
@@ -162,6 +163,8 @@ test.for([
   ['in a row without a blank one before it', 'key,value\na,"1\n2"\nb,key\nc,3\n'],
   ['in a file with a blank line after each row', 'key,value\r\r\na,1\r\r\nb,key\r\r\nc,3\r\r\n'],
   ['in a repeated header', 'key,value\na,1\n\nkey,value\nb,key\nc,3\n'],
+  ['as a value after a blank line', 'key,en\na,OK\n,\nb,Key\nc,Value\n'],
+  ['in a repeated header without its types', 'key,n:number\na,1\n\nkey,n\nb,2\nc,3\n'],
   ['in an export', 'key,value,*:json\na,1,\n\nb,key,\nc,3,\n'],
 ] as const)('the title of the key %s: is no second header', async ([, text]) => {
   const { entries, problem } = await read(text)
