@@ -62,7 +62,7 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
     const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"'), width: 1 }
     const rows = await firstRows(head, form)
     const begin = rows.findIndex(({ cells }) => titles.areIn(cells))
-    const table = begin < 0 ? [] : rows.slice(begin).filter((row) => !isBlank(row))
+    const table = begin < 0 ? [] : rows.slice(begin)
     const found = table[0]?.cells ?? []
     if (found.length > (best?.cells ?? 0)) {
       const isSpaced = found.length > 1 && found.slice(1).every((title) => title.startsWith(' '))
@@ -71,7 +71,7 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
     for (const row of rows) if (row.cells.length > (widest?.cells.length ?? 0)) widest = row
   }
   if (best !== undefined) {
-    titles.checkAreClear(best.table)
+    titles.checkAreClear(best.table.filter((row) => !isBlank(row)))
     return best.form
   }
   refuseDump(head)
