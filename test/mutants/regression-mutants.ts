@@ -36,10 +36,18 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'only-copy-rests',
     file: 'core/fleet/fixed-size-target.ts',
-    before: '&& !hasOnlyCopy(member, roster.facts.definitions, roster.layout)',
-    after: '',
+    before: '!hasOnlyCopy(member, roster.facts.definitions, roster.layout)',
+    after: 'true',
     breaks: 'a member with the only copy of a key waits for a spare',
     tests: ['stories/fleet/only-copies.test.ts'],
+  },
+  {
+    name: 'rests-beside-late-spare',
+    file: 'core/fleet/fixed-size-target.ts',
+    before: '!awaitsSpare(roster) &&',
+    after: '',
+    breaks: 'a stopping member waits for a spare that is away for a moment',
+    tests: ['stories/fleet/lost-spare.test.ts'],
   },
   {
     name: 'retry-asks-another-replica',

@@ -23,7 +23,14 @@ export const FIXED_SIZE: TargetRules = {
   // If the member never returns, a successor takes its place and recovers from the others. One with an only copy waits for a spare
   // for as long as it has time, since its disk may end with its process.
   canSpare: (roster, member) =>
-    roster.othersServe(member) && !hasOnlyCopy(member, roster.facts.definitions, roster.layout),
+    roster.othersServe(member) && !awaitsSpare(roster) && !hasOnlyCopy(member, roster.facts.definitions, roster.layout),
+}
+
+/** The platform may be stopping a member because this spare was ready. It counts until it is given up for its silence. */
+function awaitsSpare(roster: Roster): boolean {
+  return roster.staying.some(
+    (member) => !roster.holds(member) && roster.at(member).isUnfit !== true && !roster.is(member, 'up'),
+  )
 }
 
 /** A member that lingers may still get a successor, or find that the whole fleet stops. */

@@ -187,7 +187,8 @@ test('a pod, a container and a machine: find each other, and are replaced and re
   expect(next.said()).not.toContain('may be lost')
   machine.child.kill('SIGKILL')
   await machine.ended
-  expect(await (await fetch(`${surge.url}/map/stock/apples?timeoutMs=60000`, { headers })).json()).toBe(7)
+  const read = await fetch(`${surge.url}/map/stock/apples?timeoutMs=60000`, { headers })
+  expect(await read.json(), [next, surge, again, machine].map(({ said }) => said()).join('\n')).toBe(7)
 })
 
 test('compose.yaml: is valid, and each replica has a named volume of its own', needs('Docker Compose'), () => {
