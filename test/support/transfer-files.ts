@@ -24,6 +24,7 @@ export interface Options {
   readonly encoding?: string
   readonly format?: ReadOptions['format']
   readonly keySeparator?: string
+  readonly headerLine?: number
 }
 
 export interface Found {
@@ -47,7 +48,7 @@ export async function read(content: string | Uint8Array, options: Options = {}):
     return { entries: Object.fromEntries(entries), lines, problem, ...(notes.length > 0 && { notes }) }
   }
   try {
-    for await (const batch of entriesIn(fileOf(content), how)) {
+    for await (const batch of entriesIn(fileOf(content), { ...how, headerLine: options.headerLine })) {
       for (const { key, versions, line } of batch) {
         entries.push([key, versions.length === 1 ? versions[0]?.value : versions])
         lines.push(line)

@@ -36,7 +36,7 @@ export async function* csvEntries(
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
     if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
     if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
-    if (table !== undefined || titles.areIn(row.cells)) table = new Table(row, titles, { ...options, ...form })
+    if (table !== undefined || titles.areIn(row)) table = new Table(row, titles, { ...options, ...form })
     else if (!row.cells[0]?.startsWith('sep=')) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
@@ -96,7 +96,10 @@ class Table {
     if (this.#isOwn && names[0] === KEY_COLUMN && cells.at(-1) === OWN_TITLE) return 'titles'
     const columns = this.#columns
     const given = new Set(names.map(lower))
-    if (cells.length !== columns.length || !columns.every(({ name }) => given.has(lower(name)))) return 'entry'
+    if (cells.length !== columns.length || !columns.every(({ name }) => given.has(lower(name)))) {
+      const hasTitleAsKey = [...this.#key].every(([name, at]) => lower(names[at] ?? '') === lower(name))
+      return hasTitleAsKey && !this.#isOwn && !this.#isBare ? 'entry like the titles' : 'entry'
+    }
     const isSame = columns.every(({ name }, at) => name.trim() === names[at])
     return cells.length > 2 || (cells.length === 2 && isSame) ? 'titles' : 'entry like the titles'
   }

@@ -1,48 +1,66 @@
 /** Finds the header of a CSV file, and with it the dialect. It is the first row that names the key, so other rows can precede it. */
 import { shown } from '../../core/base/shape.ts'
 import { faultAt, newlinesIn } from '../../runtime/system/text-file.ts'
-import { columnOf, KEY_COLUMN, OWN_TITLE } from './csv-cells.ts'
+import { columnOf, KEY_COLUMN, OWN_TITLE, VALUE_COLUMN } from './csv-cells.ts'
 import { isBlank, linesIn, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import type { ReadOptions } from './incoming.ts'
 import { refuseDump } from './other-stores.ts'
 
 const DELIMITERS = [',', ';', '\t', '|'] as const
-/** The most rows before the header. */
+/** The most rows before the header, unless its line is given. */
 const ROWS_ABOVE = 30
 
-/** The columns that the header must contain. */
+/** The columns that the header must contain, and its line if the user has given that. */
 export class Titles {
   readonly key: readonly string[]
+  readonly line: number | undefined
 
-  constructor({ keyFields }: ReadOptions) {
+  constructor({ keyFields, headerLine }: ReadOptions) {
     this.key = keyFields.length > 0 ? keyFields : [KEY_COLUMN]
+    this.line = headerLine
   }
 
-  areIn(cells: readonly string[]): boolean {
+  /** Whether the row can be the header. */
+  areIn({ line, cells }: Row): boolean {
+    if (line !== (this.line ?? line)) return false
     const names = new Set(cells.map(nameOf))
     return this.key.every((name) => names.has(lower(name)))
   }
 
   /**
-   * A caption such as `Sorted by,sku` names the key too. Throws if other titles that do so follow a blank line: as the next row, or
-   * with the key's title where a key would be. Elsewhere such a cell is an ordinary value, as `ID` is for Idaho.
+   * A caption such as `Sorted by,sku` names the key too, and so does an entry with a value such as `ID` for Idaho. Throws if the
+   * first row can be such a caption, with the header below it.
    */
-  checkAreClear([header, ...rows]: readonly Row[]): void {
-    if (header === undefined || header.cells.at(-1) === OWN_TITLE) return
-    const names = header.cells.map(nameOf)
-    const known = new Set(['', ...names])
-    const keyAt = names.indexOf(lower(this.key[0] as string))
-    const other = rows.find(({ line, cells }, at) => {
-      const before = rows[at - 1] ?? header
-      if (line === before.line + linesIn(before.cells) || !this.areIn(cells)) return false
-      const isPlaced = before === header || nameOf(cells[keyAt] ?? '') === names[keyAt]
-      return isPlaced && cells.some((cell) => !known.has(nameOf(cell)))
-    })
+  checkAreClear([first, ...rows]: readonly Row[]): void {
+    if (first === undefined || first.cells.at(-1) === OWN_TITLE) return
+    const known = new Set(['', ...first.cells.map(nameOf)])
+    const rivals = rows.filter((row) => this.areIn(row) && row.cells.some((cell) => !known.has(nameOf(cell))))
+    const other = rivals.find(
+      (rival) => this.#isSetApart(rival, [first, ...rows]) || this.#mayBeCaption(first, rival, rivals.length),
+    )
     if (other === undefined) return
-    const problem = `this row and line ${header.line} both name the key, and either can be the header`
-    const remedy =
-      'if this is an entry, remove the blank line before it; if it has the titles, remove the caption above'
-    throw faultAt(other.line, `${problem}: ${remedy}`)
+    const problem = `this row and line ${first.line} both name the key, and either can be the header`
+    throw faultAt(other.line, `${problem}: give --header-line ${first.line} or --header-line ${other.line}`)
+  }
+
+  /** Whether the rival follows a blank line: as the second row, or with the key's title where a key would be. */
+  #isSetApart(rival: Row, rows: readonly Row[]): boolean {
+    const [first, before] = [rows[0] as Row, rows[rows.indexOf(rival) - 1] as Row]
+    if (rival.line === before.line + linesIn(before.cells)) return false
+    const isTitle = (cell = ''): boolean => nameOf(cell) === lower(this.key[0] as string)
+    return before === first || isTitle(rival.cells[first.cells.findIndex((cell) => isTitle(cell))])
+  }
+
+  /**
+   * A caption is a name, or a label and its value, or several such pairs. It is not the header of the manual, and does not begin with
+   * the key's title in the user's spelling while the rival has another. In a wider table, a title that recurs is a value.
+   */
+  #mayBeCaption({ cells }: Row, rival: Row, rivals: number): boolean {
+    const title = this.key[0] as string
+    const names = cells.map(nameOf).filter((name) => name !== '')
+    if (names.length > 2) return names[0] !== lower(title) && rivals === 1
+    if (names.includes(KEY_COLUMN) && names.includes(VALUE_COLUMN)) return false
+    return cells[0] !== title || rival.cells.some((cell) => columnOf(cell).name.trim() === title)
   }
 }
 
@@ -56,22 +74,26 @@ export function lower(name: string): string {
 
 /** Chooses the delimiter that gives the header the most cells. */
 export async function formOf(head: string, titles: Titles, isDump: boolean): Promise<CsvForm> {
-  let best: { readonly form: CsvForm; readonly cells: number; readonly table: readonly Row[] } | undefined
+  const readings: { readonly form: CsvForm; readonly cells: number; readonly table: readonly Row[] }[] = []
   let widest: Row | undefined
   for (const delimiter of DELIMITERS) {
     const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"'), width: 1 }
-    const rows = await firstRows(head, form)
-    const begin = rows.findIndex(({ cells }) => titles.areIn(cells))
-    const table = begin < 0 ? [] : rows.slice(begin)
-    const found = table[0]?.cells ?? []
-    if (found.length > (best?.cells ?? 0)) {
+    const rows = await firstRows(head, form, Math.max(ROWS_ABOVE, titles.line ?? 0))
+    const begin = rows.findIndex((row) => titles.areIn(row))
+    const found = rows[begin]?.cells
+    if (found !== undefined) {
+      const table = rows.slice(begin)
       const isSpaced = found.length > 1 && found.slice(1).every((title) => title.startsWith(' '))
-      best = { form: { ...form, isSpaced, width: medianWidthOf(table) }, cells: found.length, table }
+      readings.push({ form: { ...form, isSpaced, width: medianWidthOf(table) }, cells: found.length, table })
     }
-    for (const row of rows) if (row.cells.length > (widest?.cells.length ?? 0)) widest = row
+    for (const row of rows)
+      if (row.line === (titles.line ?? row.line) && row.cells.length > (widest?.cells.length ?? 0)) widest = row
   }
+  const [best] = readings.toSorted((a, b) => b.cells - a.cells)
   if (best !== undefined) {
-    titles.checkAreClear(best.table.filter((row) => !isBlank(row)))
+    // A caption of one cell reads the same with each delimiter.
+    for (const { cells, table } of readings)
+      if (cells === best.cells) titles.checkAreClear(table.filter((row) => !isBlank(row)))
     return best.form
   }
   refuseDump(head)
@@ -84,7 +106,7 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
   const there = widest?.cells.map((cell) => shown(cell)).join(', ') ?? 'nothing'
   const wanted = titles.key.map((name) => shown(name)).join(' and ')
   throw faultAt(
-    widest?.line ?? 1,
+    widest?.line ?? titles.line ?? 1,
     `no column has the title ${wanted}. Add a header if there is none, or name the column with the key by --key; found: ${there}`,
   )
 }
@@ -93,13 +115,13 @@ function medianWidthOf(rows: readonly Row[]): number {
   return rows.map(({ cells }) => cells.length).toSorted((a, b) => a - b)[Math.floor(rows.length / 2)] ?? 1
 }
 
-async function firstRows(head: string, form: CsvForm): Promise<readonly Row[]> {
+async function firstRows(head: string, form: CsvForm, count: number): Promise<readonly Row[]> {
   const rows: Row[] = []
   const whole = head.slice(0, Math.max(head.lastIndexOf('\n'), head.lastIndexOf('\r')) + 1) || head
   try {
     for await (const batch of rowsOf([whole], form, Infinity)) {
-      rows.push(...batch.slice(0, ROWS_ABOVE - rows.length))
-      if (rows.length === ROWS_ABOVE) break
+      rows.push(...batch.slice(0, count - rows.length))
+      if (rows.length === count) break
     }
   } catch {
     // With the wrong delimiter quotes can appear within cells, and the head can end within a cell.

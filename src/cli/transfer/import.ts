@@ -29,6 +29,10 @@ export const importCommand: Command = {
     'key-separator': { value: 'TEXT', help: 'separator between the fields of a key that has several; / by default' },
     format: { value: 'FORMAT', help: `${FORMATS.join(', ')}; recognized by default` },
     number: { value: 'COLUMN', multiple: true, help: 'column of a CSV file that holds numbers; others hold texts' },
+    'header-line': {
+      value: 'LINE',
+      help: 'line of a CSV file with the titles; the first that names the key by default',
+    },
     decimal: DECIMAL_OPTION,
     encoding: ENCODING_OPTION,
     mode: MODE_OPTION,
@@ -70,7 +74,8 @@ function readOptionsOf(input: Input): Options {
   const keySeparator = input.text('key-separator') ?? '/'
   if (keySeparator === '') throw usage(importCommand, '--key-separator is empty: use a text such as # or ::')
   const columns = { keyFields: input.texts('key'), numberColumns: input.texts('number') }
-  return { ...columns, keySeparator, format, decimal, encoding, omissions: new Omissions() }
+  const headerLine = input.number('header-line', { min: 1, max: Number.MAX_SAFE_INTEGER })
+  return { ...columns, headerLine, keySeparator, format, decimal, encoding, omissions: new Omissions() }
 }
 
 async function importInto(

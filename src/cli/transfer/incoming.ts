@@ -37,6 +37,8 @@ export interface ReadOptions {
   readonly keyFields: readonly string[]
   /** Columns that hold numbers, in a CSV file. */
   readonly numberColumns: readonly string[]
+  /** The line of a CSV file that has the titles. By default it is the first that names the key. */
+  readonly headerLine?: number | undefined
   /** The decimal mark of a CSV file, if it is known. */
   readonly decimal: DecimalMark | undefined
 }

@@ -162,6 +162,14 @@ test('an import that fails: has the outcome none only before its first entry', a
   expect(await cluster.store.map('halves').get('a')).toBe(1)
 })
 
+test('a caption that names the key: is refused, and left out with --header-line', async () => {
+  const words = ['import', 'captioned', fileOf('Sorted by,sku\nsku,name\na,Apple\n'), '--key', 'sku'] as const
+  expect((await run(...words)).stderr).toMatch(/give --header-line 1 or --header-line 2/)
+  expect((await run(...words, '--header-line', '0')).code).toBe(2)
+  expect((await run(...words, '--header-line', '2')).stdout).toBe('imported 1 entry into captioned\n')
+  expect(await cluster.store.map('captioned').get('a')).toEqual({ sku: 'a', name: 'Apple' })
+})
+
 test('wrong options and names: are refused', async () => {
   const file = fileOf('key\na\n')
   expect((await run('import', 'x', file, '--decimal', ';')).code).toBe(2)

@@ -153,10 +153,42 @@ test.for([
   ['SKU,"two\nlines"\r\nDate,2027-01-01\r\n,\r\nsku,amount\r\na,5\r\n', 5, 1],
   ['Sorted by,sku\r\r\nsku,name\r\r\na,Apple\r\r\n', 3, 1],
   ['Report\nsku\n\nsku,name,price\na,Apple,1\n', 4, 2],
-] as const)('a caption that names the key, %j: is refused before any entry', async ([text, line, caption]) => {
+  ['Sorted by,sku\nsku,name\na,Apple\n', 2, 1],
+  ['Sorted by,sku\nDate,2027-01-01\nName,SKU\nApple,a\n', 3, 1],
+  ['SKU,all\nname,sku\nApple,a\n', 2, 1],
+  ['sku,all\nsku,name\na,Apple\n', 2, 1],
+  ['SKU\nsku;name\na;Apple\n', 2, 1],
+  ['Shop,north,Sorted by,sku\nsku,name,size,price\na,Apple,1,2\n', 2, 1],
+] as const)('a caption that names the key, %j: is refused until the header is named', async ([text, line, caption]) => {
   const { entries, problem } = await read(text, { key: ['sku'] })
   expect(entries).toEqual({})
   expect(problem).toMatch(`line ${line}: this row and line ${caption} both name the key`)
+  expect(problem).toMatch(`give --header-line ${caption} or --header-line ${line}`)
+  const named = await read(text, { key: ['sku'], headerLine: line })
+  expect([Object.keys(named.entries), named.problem]).toEqual([['a'], undefined])
+})
+
+test('--header-line: keeps an entry that has the title of the key, and finds a header below any caption', async () => {
+  expect((await read('name,label\nname,Full name\n', { key: ['name'], headerLine: 1 })).entries).toEqual({
+    name: { name: 'name', label: 'Full name' },
+  })
+  expect((await read(`${'note\n'.repeat(40)}key;value\na;1\n`, { headerLine: 41 })).entries).toEqual({ a: '1' })
+})
+
+test.for([
+  [2, /^line 2: no column has the title "key".* found: "a", "1"$/],
+  [9, /^line 9: no column has the title "key".* found: nothing$/],
+] as const)('--header-line %i, which has no titles: is refused', async ([headerLine, problem]) => {
+  const found = await read('key,value\na,1\n', { headerLine })
+  expect(found.entries).toEqual({})
+  expect(found.problem).toMatch(problem)
+})
+
+test('a joined file whose header has other titles: gets a note', async () => {
+  const rows = Array.from({ length: 40 }, (_, at) => `k${at},x\n`).join('')
+  expect((await read(`key,name\n${rows}key,cost\nb,2\n`)).notes).toEqual([
+    expect.stringMatching(/line 42: rows that resemble/),
+  ])
 })
 
 test.for([
@@ -165,6 +197,8 @@ test.for([
   ['in a repeated header', 'key,value\na,1\n\nkey,value\nb,key\nc,3\n'],
   ['as a value after a blank line', 'key,en\na,OK\n,\nb,Key\nc,Value\n'],
   ['in a repeated header without its types', 'key,n:number\na,1\n\nkey,n\nb,2\nc,3\n'],
+  ['in the first entry of a wide table', 'key,name,sorted by\na,A,key\nb,B,name\nc,C,name\n'],
+  ['as a value that recurs, beside a key in the second column', 'n,key,by\n1,a,key\n2,b,key\n3,c,name\n'],
   ['in an export', 'key,value,*:json\na,1,\n\nb,key,\nc,3,\n'],
 ] as const)('the title of the key %s: is no second header', async ([, text]) => {
   const { entries, problem } = await read(text)
