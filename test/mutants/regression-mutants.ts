@@ -44,7 +44,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'rests-beside-late-spare',
     file: 'core/fleet/fixed-size-target.ts',
-    before: '!awaitsSpare(roster) &&',
+    before: '!awaitsSpare(roster, member) &&',
     after: '',
     breaks: 'a stopping member waits for a spare that is away for a moment',
     tests: ['stories/fleet/lost-spare.test.ts'],

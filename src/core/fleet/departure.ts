@@ -65,7 +65,7 @@ interface Facts {
 type Waited = Pick<DeparturePlan, 'waitedMs' | 'heartbeatMs'>
 
 export class Departure {
-  /** True while the process has the time to see whether the others stop too. */
+  /** True while the process has the time to see whether the others stop too, or a spare answers. */
   lingers = true
   readonly #plan: DeparturePlan
   readonly #beganAtMs: number
@@ -103,7 +103,7 @@ export class Departure {
     if (mayHaveMajority(view)) this.#majorityAtMs = nowMs
     this.#hadKeys ||= hasRole(layout, index)
     const lingerMs = Math.min(LINGER_BEATS * plan.heartbeatMs, plan.withinMs / 3)
-    this.lingers = view.isDurable && nowMs - this.#beganAtMs < lingerMs
+    this.lingers = (view.isDurable || !mayShrink(view)) && nowMs - this.#beganAtMs < lingerMs
     const staying = this.#watchSuccessors(view, nowMs)
     return {
       plan,

@@ -23,14 +23,16 @@ export const FIXED_SIZE: TargetRules = {
   // If the member never returns, a successor takes its place and recovers from the others. One with an only copy waits for a spare
   // for as long as it has time, since its disk may end with its process.
   canSpare: (roster, member) =>
-    roster.othersServe(member) && !awaitsSpare(roster) && !hasOnlyCopy(member, roster.facts.definitions, roster.layout),
+    roster.othersServe(member) &&
+    !awaitsSpare(roster, member) &&
+    !hasOnlyCopy(member, roster.facts.definitions, roster.layout),
 }
 
-/** The platform may be stopping a member because this spare was ready. It counts until it is given up for its silence. */
-function awaitsSpare(roster: Roster): boolean {
-  return roster.staying.some(
-    (member) => !roster.holds(member) && roster.at(member).isUnfit !== true && !roster.is(member, 'up'),
-  )
+/** The platform may be stopping the member because a spare was ready. Once it no longer lingers, it needs its time to rest in turn. */
+function awaitsSpare(roster: Roster, member: number): boolean {
+  const isAway = (spare: number): boolean =>
+    !roster.holds(spare) && roster.at(spare).isUnfit !== true && !roster.is(spare, 'up')
+  return roster.at(member).lingers === true && roster.staying.some(isAway)
 }
 
 /** A member that lingers may still get a successor, or find that the whole fleet stops. */

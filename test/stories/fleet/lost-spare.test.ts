@@ -21,52 +21,58 @@ test('a spare is cut off as it begins to replace a silent member: the fleet keep
     expect(rack.copiesOn('abcd', 'carts')).toBe(3 * KEYS.length)
   }))
 
-/** A rolling update of a fleet in which `d` is the ready spare. Returns for how long `b` has taken to stop. */
-async function stopBesideSpare(rack: Rack, disturb: () => unknown): Promise<number> {
+/** A fleet of `a`, `b` and `c` with a value, and `d` as its ready spare. */
+async function fleetWithSpare(rack: Rack): Promise<void> {
   await rack.fleet('abc')
-  await rack.node('a').map('stock', { mode: 'cp' }).set('apples', 7)
+  await stockAt(rack, 'a').set('apples', 7)
   await rack.fleet('d')
   await sleep(5_000)
-  await disturb()
-  const beganAtMs = performance.now()
-  expect((await rack.stop('b')).error).toBeUndefined()
-  return performance.now() - beganAtMs
 }
 
-test.for<[string, (rack: Rack) => Promise<void>]>([
-  [
-    'before the stop',
-    async (rack) => {
-      rack.cutOff('d')
-      setTimeout(() => rack.heal(), 7_000)
-      await sleep(2_500)
-    },
-  ],
-  [
-    'as the handover begins',
-    async (rack) => {
-      rack.cutOff('d')
-      setTimeout(() => rack.heal(), 7_000)
-    },
-  ],
-])(
+const stockAt = (rack: Rack, name: string) => rack.node(name).map<number>('stock', { mode: 'cp' })
+
+test.for([
+  ['before the stop', 2_500, false],
+  ['as the handover begins', 0, false],
+  ['before the stop, in memory', 2_500, true],
+] as const)(
   'a spare is away for some seconds %s: the stopping member waits for it, and the fleet survives a failure',
-  ([, away]) =>
-    inRack({ size: 3 }, async (rack) => {
-      await stopBesideSpare(rack, () => away(rack))
+  ([, earlierMs, isInMemory]) =>
+    inRack({ size: 3, isInMemory }, async (rack) => {
+      await fleetWithSpare(rack)
+      rack.cutOff('d')
+      setTimeout(() => rack.heal(), 7_000)
+      await sleep(earlierMs)
+      expect((await rack.stop('b')).error).toBeUndefined()
       rack.crash('c')
       rack.heal()
       await sleep(3_000)
-      expect(await rack.node('d').map('stock', { mode: 'cp' }).get('apples')).toBe(7)
+      expect(await stockAt(rack, 'd').get('apples')).toBe(7)
     }),
 )
 
-test('a spare has crashed before a member stops: that closes with its keys once the spare is given up', () =>
-  inRack({ size: 3 }, async (rack) => {
-    expect(await stopBesideSpare(rack, () => rack.crash('d'))).toBeLessThan(12_000)
-    expect(rack.log.filter((line) => line.includes('closes before'))).toEqual([])
-    await rack.fleet('b')
-    rack.crash('c')
-    await sleep(3_000)
-    expect(await rack.node('b').map('stock', { mode: 'cp' }).get('apples')).toBe(7)
+test('a crashed spare is not given up for minutes: two members still stop one at a time, and without an error', () =>
+  inRack({ size: 3, silentMs: 300_000 }, async (rack) => {
+    await fleetWithSpare(rack)
+    rack.crash('d')
+    await sleep(2_500)
+    const restart = async (name: string): Promise<unknown> => {
+      const { error } = await rack.stop(name)
+      const value = await rack.machine('c').run(() => stockAt(rack, 'c').get('apples'))
+      await rack.fleet(name)
+      return error ?? value
+    }
+    expect(await Promise.all([restart('a'), restart('b')])).toEqual([7, 7])
+  }))
+
+test('a member in memory stops without a spare: it passes its writes on, so that strict reads of a map with w: 1 work', () =>
+  inRack({ size: 3, isInMemory: true }, async (rack) => {
+    const cartsAt = (name: string) => rack.node(name).map('carts', { w: 1, r: 3 })
+    await rack.fleet('abc')
+    await cartsAt('a').set('ann', 1)
+    await sleep(5_000)
+    await rack.stop('a')
+    await rack.fleet('d')
+    await sleep(5_000)
+    expect(await cartsAt('b').get('ann')).toBe(1)
   }))
