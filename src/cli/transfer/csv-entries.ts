@@ -110,10 +110,9 @@ class Table {
     const cells = this.#options.format === 'dump' ? row.cells.map((cell) => this.#unescaped(cell, line)) : row.cells
     const columns = this.#columns
     if (cells.length < columns.length) {
-      throw faultAt(
-        line,
-        `${cells.length} cells for ${columns.length} columns: the file is cut off, or cells are missing`,
-      )
+      const problem = `${cells.length} cells for ${columns.length} columns: the file is cut off, or cells are missing`
+      const mayBeHeader = lower(row.raw).includes(this.#keyTitle)
+      throw faultAt(line, mayBeHeader ? `${problem}; if these are the titles, give --header-line ${line}` : problem)
     }
     const keyAt = this.#isKeyApart ? this.#key.get(KEY_COLUMN) : undefined
     const fields: [string, unknown][] = []

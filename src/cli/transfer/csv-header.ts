@@ -36,7 +36,7 @@ export class Titles {
     const known = new Set(['', ...first.cells.map(nameOf)])
     const rivals = rows.filter((row) => this.areIn(row) && row.cells.some((cell) => !known.has(nameOf(cell))))
     const other = rivals.find(
-      (rival) => this.#isSetApart(rival, [first, ...rows]) || this.#mayBeCaption(first, rival, rivals.length),
+      (rival) => this.#isSetApart(rival, [first, ...rows]) || this.#mayBeCaption(first.cells, rival.cells),
     )
     if (other === undefined) return
     const problem = `this row and line ${first.line} both name the key, and either can be the header`
@@ -51,17 +51,24 @@ export class Titles {
     return before === first || isTitle(rival.cells[first.cells.findIndex((cell) => isTitle(cell))])
   }
 
-  /**
-   * A caption is a name, or a label and its value, or several such pairs. It is not the header of the manual, and does not begin with
-   * the key's title in the user's spelling while the rival has another. In a wider table, a title that recurs is a value.
-   */
-  #mayBeCaption({ cells }: Row, rival: Row, rivals: number): boolean {
+  /** Whether the cells of the first row can be a caption above those of the rival. */
+  #mayBeCaption(first: readonly string[], rival: readonly string[]): boolean {
     const title = this.key[0] as string
-    const names = cells.map(nameOf).filter((name) => name !== '')
-    if (names.length > 2) return names[0] !== lower(title) && rivals === 1
-    if (names.includes(KEY_COLUMN) && names.includes(VALUE_COLUMN)) return false
-    return cells[0] !== title || rival.cells.some((cell) => columnOf(cell).name.trim() === title)
+    const names = first.map(nameOf).filter((name) => name !== '')
+    const isShort = names.length <= 2
+    if (isShort && names.includes(KEY_COLUMN) && names.includes(VALUE_COLUMN)) return false
+    // The title by itself, or as the value of a label.
+    if (isShort && names.at(-1) === lower(title)) return true
+    if (hasData(rival)) return false
+    if (hasData(first) || names[0] !== lower(title)) return true
+    // The title as a label. If only this row has the user's spelling, it is the header.
+    return isShort && (first[0] !== title || rival.some((cell) => columnOf(cell).name.trim() === title))
   }
+}
+
+/** Whether a cell is a number, a date or a mail address, which a title seldom is. */
+function hasData(cells: readonly string[]): boolean {
+  return cells.some((cell) => /\S@\S/.test(cell) || (/\d/.test(cell) && !/\p{L}/u.test(cell)))
 }
 
 function nameOf(title: string): string {
@@ -75,10 +82,12 @@ export function lower(name: string): string {
 /** Chooses the delimiter that gives the header the most cells. */
 export async function formOf(head: string, titles: Titles, isDump: boolean): Promise<CsvForm> {
   const readings: { readonly form: CsvForm; readonly cells: number; readonly table: readonly Row[] }[] = []
+  const failures: unknown[] = []
   let widest: Row | undefined
   for (const delimiter of DELIMITERS) {
     const form = { delimiter, isSpaced: false, hasEscapes: isDump && !head.trimStart().startsWith('"'), width: 1 }
-    const rows = await firstRows(head, form, Math.max(ROWS_ABOVE, titles.line ?? 0))
+    const { rows, failure } = await firstRows(head, form, Math.max(ROWS_ABOVE, titles.line ?? 0))
+    if (failure !== undefined) failures.push(failure)
     const begin = rows.findIndex((row) => titles.areIn(row))
     const found = rows[begin]?.cells
     if (found !== undefined) {
@@ -103,11 +112,13 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
       1,
       `this is no JSON, which begins in line ${newlinesIn(head.slice(0, json)) + 1}: remove the lines above that`,
     )
+  if (widest === undefined && failures.length === DELIMITERS.length) throw failures[0]
   const there = widest?.cells.map((cell) => shown(cell)).join(', ') ?? 'nothing'
   const wanted = titles.key.map((name) => shown(name)).join(' and ')
+  const remedy = titles.line === undefined ? 'Add a header if there is none' : 'Check --header-line'
   throw faultAt(
     widest?.line ?? titles.line ?? 1,
-    `no column has the title ${wanted}. Add a header if there is none, or name the column with the key by --key; found: ${there}`,
+    `no column has the title ${wanted}. ${remedy}, or name the column with the key by --key; found: ${there}`,
   )
 }
 
@@ -115,7 +126,11 @@ function medianWidthOf(rows: readonly Row[]): number {
   return rows.map(({ cells }) => cells.length).toSorted((a, b) => a - b)[Math.floor(rows.length / 2)] ?? 1
 }
 
-async function firstRows(head: string, form: CsvForm, count: number): Promise<readonly Row[]> {
+async function firstRows(
+  head: string,
+  form: CsvForm,
+  count: number,
+): Promise<{ readonly rows: readonly Row[]; readonly failure?: unknown }> {
   const rows: Row[] = []
   const whole = head.slice(0, Math.max(head.lastIndexOf('\n'), head.lastIndexOf('\r')) + 1) || head
   try {
@@ -123,8 +138,9 @@ async function firstRows(head: string, form: CsvForm, count: number): Promise<re
       rows.push(...batch.slice(0, count - rows.length))
       if (rows.length === count) break
     }
-  } catch {
+  } catch (failure) {
     // With the wrong delimiter quotes can appear within cells, and the head can end within a cell.
+    return { rows, failure }
   }
-  return rows
+  return { rows }
 }

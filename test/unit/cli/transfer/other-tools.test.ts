@@ -157,6 +157,8 @@ test.for([
   ['Sorted by,sku\nDate,2027-01-01\nName,SKU\nApple,a\n', 3, 1],
   ['SKU,all\nname,sku\nApple,a\n', 2, 1],
   ['sku,all\nsku,name\na,Apple\n', 2, 1],
+  ['SKU,all,Date,2027-01-01\nname,sku,size,price\nApple,a,1,2\n', 2, 1],
+  ['Sorted by,sku\nsku,2026\na,5\n', 2, 1],
   ['SKU\nsku;name\na;Apple\n', 2, 1],
   ['Shop,north,Sorted by,sku\nsku,name,size,price\na,Apple,1,2\n', 2, 1],
 ] as const)('a caption that names the key, %j: is refused until the header is named', async ([text, line, caption]) => {
@@ -184,6 +186,22 @@ test.for([
   expect(found.problem).toMatch(problem)
 })
 
+test.for([
+  ['another delimiter', 'Products, sku, prices\nsku;name\na;Apple\n', /^line 2: .* give --header-line 2$/],
+  ['a bracket', '[Confidential] stock\nsku,name\na,Apple\n', /^line 1: no valid JSON/],
+] as const)('a caption with %s: is left out with --header-line', async ([, text, problem]) => {
+  expect((await read(text, { key: ['sku'] })).problem).toMatch(problem)
+  expect((await read(text, { key: ['sku'], headerLine: 2 })).entries).toEqual({ a: { sku: 'a', name: 'Apple' } })
+})
+
+test.for([undefined, 2])(
+  'a caption with a stray quote, and --header-line %s: is named as the cause',
+  async (headerLine) => {
+    const { problem } = await read('Screens of 27"\nkey,value\na,1\n', { ...(headerLine && { headerLine }) })
+    expect(problem).toMatch(/^line 1: an unquoted cell contains a quote/)
+  },
+)
+
 test('a joined file whose header has other titles: gets a note', async () => {
   const rows = Array.from({ length: 40 }, (_, at) => `k${at},x\n`).join('')
   expect((await read(`key,name\n${rows}key,cost\nb,2\n`)).notes).toEqual([
@@ -198,7 +216,8 @@ test.for([
   ['as a value after a blank line', 'key,en\na,OK\n,\nb,Key\nc,Value\n'],
   ['in a repeated header without its types', 'key,n:number\na,1\n\nkey,n\nb,2\nc,3\n'],
   ['in the first entry of a wide table', 'key,name,sorted by\na,A,key\nb,B,name\nc,C,name\n'],
-  ['as a value that recurs, beside a key in the second column', 'n,key,by\n1,a,key\n2,b,key\n3,c,name\n'],
+  ['beside a number, with the key in the second column', 'n,key,by\n1,a,name\n2,b,key\n3,c,name\n'],
+  ['beside a mail address', 'mail,key,by\nann@x.test,a,name\nbob@x.test,b,key\ncy@x.test,c,name\n'],
   ['in an export', 'key,value,*:json\na,1,\n\nb,key,\nc,3,\n'],
 ] as const)('the title of the key %s: is no second header', async ([, text]) => {
   const { entries, problem } = await read(text)
