@@ -4,7 +4,7 @@ import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-text.ts'
 import { columnOf, KEY_COLUMN, OWN_TITLE, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
-import { formOf, lower, Titles } from './csv-header.ts'
+import { formOf, hasData, lower, Titles } from './csv-header.ts'
 import { IF_DUMP, isBlank, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
 import { faultAt } from '../../runtime/system/text-file.ts'
@@ -14,7 +14,8 @@ import { checkJsonSize } from './json-size.ts'
 /** As in spreadsheets. */
 const COLUMNS_MAX = 16_384
 const NULL_CELL = '\\N'
-const LIKE_TITLES = 'rows that resemble the titles are imported as entries. If files were joined, import each by itself'
+const LIKE_TITLES =
+  'rows that resemble the titles are imported as entries. Name a header with --header-line, and import joined files one by one'
 const ESCAPE = /\\([\\bfnrtv0])/g
 const ESCAPED: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', 0: '\0' }
 
@@ -98,7 +99,7 @@ class Table {
     const given = new Set(names.map(lower))
     if (cells.length !== columns.length || !columns.every(({ name }) => given.has(lower(name)))) {
       const hasTitleAsKey = [...this.#key].every(([name, at]) => lower(names[at] ?? '') === lower(name))
-      return hasTitleAsKey && !this.#isOwn && !this.#isBare ? 'entry like the titles' : 'entry'
+      return (hasTitleAsKey || !hasData(cells)) && !this.#isOwn && !this.#isBare ? 'entry like the titles' : 'entry'
     }
     const isSame = columns.every(({ name }, at) => name.trim() === names[at])
     return cells.length > 2 || (cells.length === 2 && isSame) ? 'titles' : 'entry like the titles'
@@ -111,7 +112,7 @@ class Table {
     const columns = this.#columns
     if (cells.length < columns.length) {
       const problem = `${cells.length} cells for ${columns.length} columns: the file is cut off, or cells are missing`
-      const mayBeHeader = lower(row.raw).includes(this.#keyTitle)
+      const mayBeHeader = row.raw.split(/[,;\t|"]/).some((cell) => lower(cell) === this.#keyTitle)
       throw faultAt(line, mayBeHeader ? `${problem}; if these are the titles, give --header-line ${line}` : problem)
     }
     const keyAt = this.#isKeyApart ? this.#key.get(KEY_COLUMN) : undefined

@@ -57,17 +57,18 @@ export class Titles {
     const names = first.map(nameOf).filter((name) => name !== '')
     const isShort = names.length <= 2
     if (isShort && names.includes(KEY_COLUMN) && names.includes(VALUE_COLUMN)) return false
-    // The title by itself, or as the value of a label.
-    if (isShort && names.at(-1) === lower(title)) return true
+    const leads = names[0] === lower(title)
+    // The title by itself, or as the value of a label above a row that begins with it.
+    if (names.length === 1 || (!leads && nameOf(rival[0] ?? '') === lower(title))) return true
     if (hasData(rival)) return false
-    if (hasData(first) || names[0] !== lower(title)) return true
+    if (hasData(first) || !leads) return true
     // The title as a label. If only this row has the user's spelling, it is the header.
     return isShort && (first[0] !== title || rival.some((cell) => columnOf(cell).name.trim() === title))
   }
 }
 
 /** Whether a cell is a number, a date or a mail address, which a title seldom is. */
-function hasData(cells: readonly string[]): boolean {
+export function hasData(cells: readonly string[]): boolean {
   return cells.some((cell) => /\S@\S/.test(cell) || (/\d/.test(cell) && !/\p{L}/u.test(cell)))
 }
 

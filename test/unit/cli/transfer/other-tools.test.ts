@@ -159,6 +159,7 @@ test.for([
   ['sku,all\nsku,name\na,Apple\n', 2, 1],
   ['SKU,all,Date,2027-01-01\nname,sku,size,price\nApple,a,1,2\n', 2, 1],
   ['Sorted by,sku\nsku,2026\na,5\n', 2, 1],
+  ['Sorted by,sku,asc\nsku,2025,2026\na,1,2\n', 2, 1],
   ['SKU\nsku;name\na;Apple\n', 2, 1],
   ['Shop,north,Sorted by,sku\nsku,name,size,price\na,Apple,1,2\n', 2, 1],
 ] as const)('a caption that names the key, %j: is refused until the header is named', async ([text, line, caption]) => {
@@ -201,6 +202,20 @@ test.for([undefined, 2])(
     expect(problem).toMatch(/^line 1: an unquoted cell contains a quote/)
   },
 )
+
+test('the title of the key as a key beside a number: is an entry', async () => {
+  const { entries, problem } = await read('count,word\n9,the\n3,word\n', { key: ['word'] })
+  expect([Object.keys(entries), problem]).toEqual([['the', 'word'], undefined])
+})
+
+test('a row that is cut off, with the title of the key within a word: is not taken for a header', async () => {
+  expect((await read('id,a,b\n1,x,y\n2,David', { key: ['id'] })).problem).toMatch(/cells are missing$/)
+})
+
+test('a header below a long caption that names the key: gets a note', async () => {
+  const { notes } = await read(`Sorted by,sku\n${'Shop,north\n'.repeat(40)}sku,name\na,Apple\n`, { key: ['sku'] })
+  expect(notes).toEqual([expect.stringMatching(/line 42: rows that resemble .* --header-line/)])
+})
 
 test('a joined file whose header has other titles: gets a note', async () => {
   const rows = Array.from({ length: 40 }, (_, at) => `k${at},x\n`).join('')
