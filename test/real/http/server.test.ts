@@ -204,7 +204,10 @@ describe('opening and closing', () => {
     const served = await serveCluster()
     try {
       const again = startHttp({ store: served.cluster.store, port: served.http.port })
-      await expect(again).rejects.toMatchObject({ code: 'QUORATE_INVALID_OPTION', message: /in use/ })
+      await expect(again).rejects.toMatchObject({
+        code: 'QUORATE_INVALID_OPTION',
+        message: expect.stringMatching(/in use/) as string,
+      })
     } finally {
       await served.close()
     }
