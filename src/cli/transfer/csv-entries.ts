@@ -3,9 +3,11 @@ import { invalid, QuorateError } from '../../core/base/errors.ts'
 import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-text.ts'
-import { columnOf, KEY_COLUMN, OWN_TITLE, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
-import { formOf, hasData, lower, Titles } from './csv-header.ts'
+import { Body } from './csv-body.ts'
+import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
+import { formOf } from './csv-header.ts'
 import { IF_DUMP, isBlank, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
+import { lower, Titles } from './csv-titles.ts'
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
 import { faultAt } from '../../runtime/system/text-file.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
@@ -14,8 +16,7 @@ import { checkJsonSize } from './json-size.ts'
 /** As in spreadsheets. */
 const COLUMNS_MAX = 16_384
 const NULL_CELL = '\\N'
-const LIKE_TITLES =
-  'rows that resemble the titles are imported as entries. Name a header with --header-line, and import joined files one by one'
+const LIKE_TITLES = 'rows that resemble the titles are imported as entries'
 const ESCAPE = /\\([\\bfnrtv0])/g
 const ESCAPED: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', 0: '\0' }
 
@@ -33,11 +34,11 @@ export async function* csvEntries(
     if (row.cells.length > COLUMNS_MAX)
       throw faultAt(row.line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
     if (isBlank(row)) return undefined
-    const kind = table?.kindOf(row)
+    const kind = table?.body.kindOf(row)
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
     if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
     if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
-    if (table !== undefined || titles.areIn(row)) table = new Table(row, titles, { ...options, ...form })
+    if (table !== undefined || titles.canBeHeader(row)) table = new Table(row, titles, { ...options, ...form })
     else if (!row.cells[0]?.startsWith('sep=')) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
@@ -49,6 +50,7 @@ export async function* csvEntries(
 type TableOptions = ReadOptions & CsvForm
 
 class Table {
+  readonly body: Body
   readonly #columns: readonly Column[]
   readonly #options: TableOptions
   /** The column of each part of the key. */
@@ -63,7 +65,9 @@ class Table {
   /** Whether the file could also be the text of a database. */
   readonly #mayBeDump: boolean
 
-  constructor({ line, cells, raw }: Row, titles: Titles, options: TableOptions) {
+  constructor(header: Row, titles: Titles, options: TableOptions) {
+    const { line, cells, raw } = header
+    this.body = new Body(header, titles)
     const numbers = new Set(options.numberColumns.map(lower))
     this.#columns = cells.map((cell) => {
       const column = columnOf(cell)
@@ -85,24 +89,6 @@ class Table {
     const [only = ''] = others.length === 1 ? others : []
     this.#isBare = (this.#isOwn ? only : lower(only)) === VALUE_COLUMN
     this.#options = options
-  }
-
-  /**
-   * Files that were joined have a header each, and those of two exports can differ. A list of words can have its own titles as an
-   * entry, so a narrow row has to be the very same, and one of a single cell never counts.
-   */
-  kindOf({ cells }: Row): 'titles' | 'entry like the titles' | 'entry' {
-    if (!cells.some((cell) => lower(cell) === this.#keyTitle)) return 'entry'
-    const names = cells.map((cell) => columnOf(cell).name.trim())
-    if (this.#isOwn && names[0] === KEY_COLUMN && cells.at(-1) === OWN_TITLE) return 'titles'
-    const columns = this.#columns
-    const given = new Set(names.map(lower))
-    if (cells.length !== columns.length || !columns.every(({ name }) => given.has(lower(name)))) {
-      const hasTitleAsKey = [...this.#key].every(([name, at]) => lower(names[at] ?? '') === lower(name))
-      return (hasTitleAsKey || !hasData(cells)) && !this.#isOwn && !this.#isBare ? 'entry like the titles' : 'entry'
-    }
-    const isSame = columns.every(({ name }, at) => name.trim() === names[at])
-    return cells.length > 2 || (cells.length === 2 && isSame) ? 'titles' : 'entry like the titles'
   }
 
   entryOf(row: Row): Incoming {

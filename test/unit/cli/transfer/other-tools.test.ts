@@ -17,8 +17,6 @@ test.for([
     /1 from line 3: rows that repeat/,
   ],
   ['a second header in another order', 'key,n,m\na,1,\nn,m,Key\n2,,b\n', { a: { n: '1' }, b: { n: '2' } }, /repeat/],
-  ['an entry of the two titles', 'key,value\nvalue,key\nb,2\n', { value: 'key', b: '2' }, /resemble the titles/],
-  ['a list of words with its title', 'key\nkey\nKey\n', { key: {}, Key: {} }, /resemble the titles/],
   ['\\N in quotes', 'key,n,m\n"\\N",,"\\N"\n', { '\\N': { m: '\\N' } }, undefined],
   ['two exports', 'key,n:number,*:json\na,1,\nkey,value,*:json\nb,y,\n', { a: { n: 1 }, b: 'y' }, /repeat/],
   ['a key that is named key', 'key,value\nkey,x\n', { key: 'x' }, undefined],
@@ -146,95 +144,4 @@ test.for([
 
 test.for(['\n', '\r\n', '\r'])('empty lines that end with %j: count as lines', async (end) => {
   expect((await read(['', 'key,value', '', '', 'a,1', 'b,2', '', 'c,3'].join(end))).lines).toEqual([5, 6, 8])
-})
-
-test.for([
-  ['Sorted by,sku\n\nsku,name\na,Apple\n', 3, 1],
-  ['SKU,"two\nlines"\r\nDate,2027-01-01\r\n,\r\nsku,amount\r\na,5\r\n', 5, 1],
-  ['Sorted by,sku\r\r\nsku,name\r\r\na,Apple\r\r\n', 3, 1],
-  ['Report\nsku\n\nsku,name,price\na,Apple,1\n', 4, 2],
-  ['Sorted by,sku\nsku,name\na,Apple\n', 2, 1],
-  ['Sorted by,sku\nDate,2027-01-01\nName,SKU\nApple,a\n', 3, 1],
-  ['SKU,all\nname,sku\nApple,a\n', 2, 1],
-  ['sku,all\nsku,name\na,Apple\n', 2, 1],
-  ['SKU,all,Date,2027-01-01\nname,sku,size,price\nApple,a,1,2\n', 2, 1],
-  ['Sorted by,sku\nsku,2026\na,5\n', 2, 1],
-  ['Sorted by,sku,asc\nsku,2025,2026\na,1,2\n', 2, 1],
-  ['SKU\nsku;name\na;Apple\n', 2, 1],
-  ['Shop,north,Sorted by,sku\nsku,name,size,price\na,Apple,1,2\n', 2, 1],
-] as const)('a caption that names the key, %j: is refused until the header is named', async ([text, line, caption]) => {
-  const { entries, problem } = await read(text, { key: ['sku'] })
-  expect(entries).toEqual({})
-  expect(problem).toMatch(`line ${line}: this row and line ${caption} both name the key`)
-  expect(problem).toMatch(`give --header-line ${caption} or --header-line ${line}`)
-  const named = await read(text, { key: ['sku'], headerLine: line })
-  expect([Object.keys(named.entries), named.problem]).toEqual([['a'], undefined])
-})
-
-test('--header-line: keeps an entry that has the title of the key, and finds a header below any caption', async () => {
-  expect((await read('name,label\nname,Full name\n', { key: ['name'], headerLine: 1 })).entries).toEqual({
-    name: { name: 'name', label: 'Full name' },
-  })
-  expect((await read(`${'note\n'.repeat(40)}key;value\na;1\n`, { headerLine: 41 })).entries).toEqual({ a: '1' })
-})
-
-test.for([
-  [2, /^line 2: no column has the title "key".* found: "a", "1"$/],
-  [9, /^line 9: no column has the title "key".* found: nothing$/],
-] as const)('--header-line %i, which has no titles: is refused', async ([headerLine, problem]) => {
-  const found = await read('key,value\na,1\n', { headerLine })
-  expect(found.entries).toEqual({})
-  expect(found.problem).toMatch(problem)
-})
-
-test.for([
-  ['another delimiter', 'Products, sku, prices\nsku;name\na;Apple\n', /^line 2: .* give --header-line 2$/],
-  ['a bracket', '[Confidential] stock\nsku,name\na,Apple\n', /^line 1: no valid JSON/],
-] as const)('a caption with %s: is left out with --header-line', async ([, text, problem]) => {
-  expect((await read(text, { key: ['sku'] })).problem).toMatch(problem)
-  expect((await read(text, { key: ['sku'], headerLine: 2 })).entries).toEqual({ a: { sku: 'a', name: 'Apple' } })
-})
-
-test.for([undefined, 2])(
-  'a caption with a stray quote, and --header-line %s: is named as the cause',
-  async (headerLine) => {
-    const { problem } = await read('Screens of 27"\nkey,value\na,1\n', { ...(headerLine && { headerLine }) })
-    expect(problem).toMatch(/^line 1: an unquoted cell contains a quote/)
-  },
-)
-
-test('the title of the key as a key beside a number: is an entry', async () => {
-  const { entries, problem } = await read('count,word\n9,the\n3,word\n', { key: ['word'] })
-  expect([Object.keys(entries), problem]).toEqual([['the', 'word'], undefined])
-})
-
-test('a row that is cut off, with the title of the key within a word: is not taken for a header', async () => {
-  expect((await read('id,a,b\n1,x,y\n2,David', { key: ['id'] })).problem).toMatch(/cells are missing$/)
-})
-
-test('a header below a long caption that names the key: gets a note', async () => {
-  const { notes } = await read(`Sorted by,sku\n${'Shop,north\n'.repeat(40)}sku,name\na,Apple\n`, { key: ['sku'] })
-  expect(notes).toEqual([expect.stringMatching(/line 42: rows that resemble .* --header-line/)])
-})
-
-test('a joined file whose header has other titles: gets a note', async () => {
-  const rows = Array.from({ length: 40 }, (_, at) => `k${at},x\n`).join('')
-  expect((await read(`key,name\n${rows}key,cost\nb,2\n`)).notes).toEqual([
-    expect.stringMatching(/line 42: rows that resemble/),
-  ])
-})
-
-test.for([
-  ['in a row without a blank one before it', 'key,value\na,"1\n2"\nb,key\nc,3\n'],
-  ['in a file with a blank line after each row', 'key,value\r\r\na,1\r\r\nb,key\r\r\nc,3\r\r\n'],
-  ['in a repeated header', 'key,value\na,1\n\nkey,value\nb,key\nc,3\n'],
-  ['as a value after a blank line', 'key,en\na,OK\n,\nb,Key\nc,Value\n'],
-  ['in a repeated header without its types', 'key,n:number\na,1\n\nkey,n\nb,2\nc,3\n'],
-  ['in the first entry of a wide table', 'key,name,sorted by\na,A,key\nb,B,name\nc,C,name\n'],
-  ['beside a number, with the key in the second column', 'n,key,by\n1,a,name\n2,b,key\n3,c,name\n'],
-  ['beside a mail address', 'mail,key,by\nann@x.test,a,name\nbob@x.test,b,key\ncy@x.test,c,name\n'],
-  ['in an export', 'key,value,*:json\na,1,\n\nb,key,\nc,3,\n'],
-] as const)('the title of the key %s: is no second header', async ([, text]) => {
-  const { entries, problem } = await read(text)
-  expect({ keys: Object.keys(entries), problem }).toEqual({ keys: ['a', 'b', 'c'], problem: undefined })
 })

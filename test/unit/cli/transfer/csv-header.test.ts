@@ -1,0 +1,119 @@
+/** Which row of a CSV file is its header: captions, files that were joined, and entries that name the key. */
+import { expect, test } from 'vitest'
+import { read } from '../../../support/transfer-files.ts'
+
+test.for([
+  ['Sorted by,sku\n\nsku,name\na,Apple\n', 3, 1],
+  ['SKU,"two\nlines"\r\nDate,2027-01-01\r\n,\r\nsku,amount\r\na,5\r\n', 5, 1],
+  ['Sorted by,sku\r\r\nsku,name\r\r\na,Apple\r\r\n', 3, 1],
+  ['Report\nsku\n\nsku,name,price\na,Apple,1\n', 4, 2],
+  ['Sorted by,sku\nsku,name\na,Apple\n', 2, 1],
+  ['Sorted by,sku\nDate,2027-01-01\nName,SKU\nApple,a\n', 3, 1],
+  ['SKU,all\nname,sku\nApple,a\n', 2, 1],
+  ['sku,all\nsku,name\na,Apple\n', 2, 1],
+  ['SKU,all,Date,2027-01-01\nname,sku,size,price\nApple,a,1,2\n', 2, 1],
+  ['Sorted by,sku\nsku,2026\na,5\n', 2, 1],
+  ['Sorted by,sku,asc\nsku,2025,2026\na,1,2\n', 2, 1],
+  ['SKU\nsku;name\na;Apple\n', 2, 1],
+  ['Shop,north,Sorted by,sku\nsku,name,size,price\na,Apple,1,2\n', 2, 1],
+  ['SKU,from,to\nname,sku,price\nApple,a,1\n', 2, 1],
+  ['sku,all\nName,SKU\nApple,a\n', 2, 1],
+  ['SKU,all\nDate,2027\nsku,2026\na,5\n', 3, 1],
+  ['SKU,all\n2026,sku\n5,a\n', 2, 1],
+  ['SKU,from,to\nDate,2027,2028\nname,line1,sku\nApple,x,a\n', 3, 1],
+  ['Sorted by,sku\nsku,price@store\na,1\n', 2, 1],
+  [`Sorted by,sku\n${'Shop,north\n'.repeat(200)}sku,name\na,Apple\n`, 202, 1],
+] as const)(
+  'a caption that names the key, case %#: is refused until the header is named',
+  async ([text, line, caption]) => {
+    const { entries, problem } = await read(text, { key: ['sku'] })
+    expect(entries).toEqual({})
+    expect(problem).toMatch(`line ${line}: this row and line ${caption} both name the key`)
+    expect(problem).toMatch(`give --header-line ${caption} or --header-line ${line}`)
+    const named = await read(text, { key: ['sku'], headerLine: line })
+    expect([Object.keys(named.entries), named.problem]).toEqual([['a'], undefined])
+  },
+)
+
+test('--header-line: keeps an entry that has the title of the key, and finds a header below any caption', async () => {
+  expect((await read('name,label\nname,Full name\n', { key: ['name'], headerLine: 1 })).entries).toEqual({
+    name: { name: 'name', label: 'Full name' },
+  })
+  expect((await read(`${'note\n'.repeat(40)}key;value\na;1\n`, { headerLine: 41 })).entries).toEqual({ a: '1' })
+})
+
+test.for([
+  [2, /^line 2: no column has the title "key".* found: "a", "1"$/],
+  [9, /^line 9: no column has the title "key".* found: nothing$/],
+] as const)('--header-line %i, which has no titles: is refused', async ([headerLine, problem]) => {
+  const found = await read('key,value\na,1\n', { headerLine })
+  expect(found.entries).toEqual({})
+  expect(found.problem).toMatch(problem)
+})
+
+test.for([
+  ['another delimiter', 'Products, sku, prices\nsku;name\na;Apple\n', /^line 2: .* give --header-line 2$/],
+  ['a bracket', '[Confidential] stock\nsku,name\na,Apple\n', /^line 1: no valid JSON/],
+] as const)('a caption with %s: is left out with --header-line', async ([, text, problem]) => {
+  expect((await read(text, { key: ['sku'] })).problem).toMatch(problem)
+  expect((await read(text, { key: ['sku'], headerLine: 2 })).entries).toEqual({ a: { sku: 'a', name: 'Apple' } })
+})
+
+test.for([undefined, 2])(
+  'a caption with a stray quote, and --header-line %s: is named as the cause',
+  async (headerLine) => {
+    const { problem } = await read('Screens of 27"\nkey,value\na,1\n', { ...(headerLine && { headerLine }) })
+    expect(problem).toMatch(/^line 1: an unquoted cell contains a quote/)
+  },
+)
+
+test('a row that is cut off, with the title of the key within a word: is not taken for a header', async () => {
+  expect((await read('id,a,b\n1,x,y\n2,David', { key: ['id'] })).problem).toMatch(/cells are missing$/)
+})
+
+test.for([
+  ['the two titles in another order', 'key,value\na,1\nvalue,key\n2,b\n', ['a', 'value', '2']],
+  ['the two titles in another case', 'key,value\na,1\nKey,Value\n', ['a', 'Key']],
+  ['the title of the only column', 'key\na\nkey\nb\n', ['a', 'key', 'b']],
+  ['other titles', 'key,name\na,x\nkey,cost\nb,2\n', ['a', 'key', 'b']],
+  ['other titles below key and value', 'key,value\n\nname,key\nApple,a\n', ['name', 'Apple']],
+  ['the title of the key as a value', 'key,en\na,OK\nb,Key\n', ['a', 'b']],
+] as const)('a row with %s: is refused until --header-line makes it an entry', async ([, text, keys]) => {
+  const { entries, problem } = await read(text)
+  expect(entries).toEqual({})
+  expect(problem).toMatch(/^line 3: .* --header-line 1 or .* joined, import them one by one$/)
+  const named = await read(text, { headerLine: 1 })
+  expect([new Set(Object.keys(named.entries)), named.problem]).toEqual([new Set(keys), undefined])
+  expect(named.notes).toEqual([expect.stringMatching(/line 3: rows that resemble the titles/)])
+})
+
+test('a large file that was joined to one with other titles: stops before the second', async () => {
+  const rows = Array.from({ length: 40_000 }, (_, at) => `k${at},${at}\n`).join('')
+  const { lines, problem } = await read(`key,stock\n${rows}key,price2\nb,2\n`)
+  expect(lines.length).toBe(40_000)
+  expect(problem).toMatch(/^line 40002: .* joined/)
+})
+
+test('a list of words with counts: has the title of the key as an entry, with a note', async () => {
+  const rows = Array.from({ length: 30 }, (_, at) => `${'a'.repeat(at + 1)},${at}\n`).join('')
+  const { entries, notes } = await read(`word,count\n${rows}word,3\n`, { key: ['word'] })
+  expect(entries['word']).toEqual({ word: 'word', count: '3' })
+  expect(notes).toEqual([expect.stringMatching(/line 32: rows that resemble the titles/)])
+})
+
+test.for([
+  ['below key and value', 'key,value\na,"1\n2"\nb,key\nc,3\n'],
+  ['in a repeated header', 'key,value\na,1\n\nkey,value\nb,key\nc,3\n'],
+  ['in a repeated header without its types', 'key,n:number\na,1\n\nkey,n\nb,2\nc,3\n'],
+  ['after a number', 'n,key,by\n1,a,name\n2,b,key\n3,c,name\n'],
+  ['beside a mail address', 'key,by,mail\na,key,ann@x.test\nb,key,bob@x.test\nc,name,cy@x.test\n'],
+  ['in an export', 'key,value,*:json\na,1,\n\nb,key,\nc,3,\n'],
+] as const)('the title of the key %s: is no second header', async ([, text]) => {
+  const { entries, problem } = await read(text)
+  expect({ keys: Object.keys(entries), problem }).toEqual({ keys: ['a', 'b', 'c'], problem: undefined })
+})
+
+test('the title of the key after a key with digits: is no second header', async () => {
+  const { entries, problem } = await read('id,name,state\nu1,Ann,WA\nu2,Bob,ID\n', { key: ['id'] })
+  expect([Object.keys(entries), problem]).toEqual([['u1', 'u2'], undefined])
+})
