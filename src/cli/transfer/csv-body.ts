@@ -12,81 +12,121 @@ import { nameOf, ROWS_ABOVE, type Titles } from './csv-titles.ts'
 const MAIL_ADDRESS = /[^\s@]@[^\s@.]+\.\p{L}/u
 const DIGIT = /\d/
 const LETTER = /\p{L}/u
+const YEAR = /\b(?:19|20)\d\d\b/
+const IF_JOINED = 'If files were joined, import them one by one'
 
 export type RowKind = 'titles' | 'entry like the titles' | 'entry'
 
-export class Body {
-  readonly #header: Row
-  readonly #titles: Titles
-  readonly #keyAt: number
-  #above: Row
-  #rows = 0
+interface Top {
+  /** The rows above the header that are not blank. */
+  readonly caption: readonly Row[]
+  readonly header: Row
+  /** Whether only the first rows of the file will follow. `--header-line` can name any of those. */
+  readonly isPreview: boolean
+}
 
-  constructor(header: Row, titles: Titles) {
-    this.#header = this.#above = header
+export class Body {
+  readonly #titles: Titles
+  readonly #top: Top
+  /** The latest row of titles. */
+  #header: Row
+  #above: Row
+  #entries = 0
+  /** The columns in which an entry has had a digit. */
+  readonly #withDigits = new Set<number>()
+
+  constructor(top: Top, titles: Titles) {
     this.#titles = titles
-    this.#keyAt = titles.columnIn(header)
+    this.#top = top
+    this.#header = this.#above = top.header
   }
 
   /** Call for each row that is not blank, in order. Throws if the row can be an entry as well as a header. */
   kindOf(row: Row): RowKind {
     const kind = this.#titles.areIn(row) ? this.#judge(row) : 'entry'
+    if (kind === 'titles') {
+      this.#checkHasNoCaption()
+      this.#header = this.#above = row
+      return kind
+    }
     this.#above = row
-    this.#rows++
+    this.#entries++
+    row.cells.forEach((cell, at) => {
+      if (!this.#withDigits.has(at) && DIGIT.test(cell)) this.#withDigits.add(at)
+    })
     return kind
   }
 
   #judge(row: Row): RowKind {
+    const titles = this.#titles
     if (this.#repeatsTitles(row)) return 'titles'
-    if (this.#header.cells.includes(OWN_TITLE) || this.#continuesPairs(row)) return 'entry'
-    if (this.#hasValues(row)) return this.#titles.columnIn(row) === this.#keyAt ? 'entry like the titles' : 'entry'
-    if (this.#titles.line !== undefined) return 'entry like the titles'
-    const { line } = this.#header
-    throw faultAt(
-      row.line,
-      `this row and line ${line} both name the key, and either can be the header: give --header-line ${line} or ` +
-        `--header-line ${row.line}. If files were joined, import them one by one`,
-    )
+    if (this.#header.cells.includes(OWN_TITLE) || row.cells.some((cell) => MAIL_ADDRESS.test(cell))) return 'entry'
+    if (!this.#hasOtherTitle(row)) {
+      if (this.#continuesPairs(row)) return 'entry like the titles'
+      if (this.#hasNumbers(row))
+        return titles.columnIn(row) === titles.columnIn(this.#header) ? 'entry like the titles' : 'entry'
+    }
+    if (titles.line !== undefined) return 'entry like the titles'
+    const { header, isPreview } = this.#top
+    const isFirstTable = isPreview && header === this.#header
+    const ifCaption = isFirstTable ? `. If the rows above it are a caption, give --header-line ${row.line}` : ''
+    throw faultAt(row.line, `this row and line ${header.line} both name the key. ${this.#advice()}${ifCaption}`)
+  }
+
+  /** A repeated header comes with its caption if files were joined, and without it on the next page of a report. */
+  #checkHasNoCaption(): void {
+    const last = this.#top.caption.at(-1)
+    if (last === undefined || this.#titles.line !== undefined || filledIn(last) !== filledIn(this.#above)) return
+    throw faultAt(this.#above.line, `this row can be a caption, like line ${last.line}. ${this.#advice()}`)
+  }
+
+  #advice(): string {
+    return `${IF_JOINED}. If this row is an entry, give --header-line ${this.#top.header.line}`
   }
 
   /** Two exports can have different titles. A list of words can have its titles as an entry, so a narrow row has to be the very same. */
   #repeatsTitles({ cells }: Row): boolean {
     const header = this.#header.cells
+    const [names, known] = [namesOf(cells), namesOf(header)]
     if (header.includes(OWN_TITLE) && columnOf(cells[0] ?? '').name === KEY_COLUMN && cells.at(-1) === OWN_TITLE)
       return true
-    if (cells.length > 2) return haveSameNames(cells, header)
-    return cells.length === 2 && header.length === 2 && cells.every((cell, at) => isSameTitle(cell, header[at]))
+    if (cells.length !== header.length || !known.isSubsetOf(names)) return false
+    if (known.size > 2) return true
+    return known.size === 2 && cells.every((cell, at) => columnOf(cell).name === columnOf(header[at] ?? '').name)
   }
 
-  /** The titles `key` and `value` are no caption, so only a blank line or those two titles can begin another table. */
-  #continuesPairs({ line, cells }: Row): boolean {
-    const pair = [KEY_COLUMN, VALUE_COLUMN]
+  #hasOtherTitle({ cells }: Row): boolean {
+    const words = [...namesOf(cells).intersection(namesOf(this.#header.cells))].filter((name) => LETTER.test(name))
+    return words.length > this.#titles.key.length
+  }
+
+  /** The titles `key` and `value` are no caption, unless a blank line ends their table. */
+  #continuesPairs({ line }: Row): boolean {
+    const known = namesOf(this.#header.cells)
     const isAdjacent = line === this.#above.line + linesIn(this.#above.cells)
-    return isAdjacent && haveSameNames(this.#header.cells, pair) && !haveSameNames(cells, pair)
+    return isAdjacent && known.size === 2 && known.has(KEY_COLUMN) && known.has(VALUE_COLUMN)
   }
 
   /**
-   * Whether the row has a mail address, or like the entry above it a number, or a key with digits. Titles after that of the key can
-   * be years or sizes, so numbers count there only in a row that is too far down for the header.
+   * Whether the row has a number, or a key with digits like the others. Titles can be years, and after that of the
+   * key also sizes. Those count only in a row that is too far down for the header.
    */
-  #hasValues(row: Row): boolean {
-    const titleAt = this.#titles.columnIn(row)
-    const hasDigit = ({ cells }: Row, at: number): boolean => DIGIT.test(cells[at] ?? '')
+  #hasNumbers(row: Row): boolean {
+    const [titleAt, keyAt] = [this.#titles.columnIn(row), this.#titles.columnIn(this.#header)]
+    const isFarDown = this.#entries >= ROWS_ABOVE
     return row.cells.some((cell, at) => {
-      if (MAIL_ADDRESS.test(cell)) return true
-      if (!hasDigit(row, at) || !hasDigit(this.#above, at) || hasDigit(this.#header, at)) return false
-      if (LETTER.test(cell)) return at === this.#keyAt && at < titleAt
-      return at < titleAt || this.#rows >= ROWS_ABOVE
+      if (!DIGIT.test(cell) || !LETTER.test(this.#header.cells[at] ?? '')) return false
+      if (LETTER.test(cell)) return at === keyAt && this.#withDigits.has(at) && (at < titleAt || isFarDown)
+      return isFarDown ? this.#withDigits.has(at) : at < titleAt && !YEAR.test(cell)
     })
   }
 }
 
-function isSameTitle(one: string, other = ''): boolean {
-  return columnOf(one).name === columnOf(other).name
+function namesOf(cells: readonly string[]): ReadonlySet<string> {
+  return new Set(cells.map(nameOf).filter((name) => name !== ''))
 }
 
-function haveSameNames(cells: readonly string[], others: readonly string[]): boolean {
-  if (cells.length !== others.length) return false
-  const names = new Set(cells.map(nameOf))
-  return others.every((other) => names.has(nameOf(other)))
+/** The columns whose cells are not empty, as a text. */
+function filledIn({ cells }: Row): string {
+  return cells.flatMap((cell, at) => (cell.trim() === '' ? [] : [at])).join()
 }

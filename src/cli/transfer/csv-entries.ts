@@ -6,7 +6,7 @@ import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-
 import { Body } from './csv-body.ts'
 import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
 import { formOf } from './csv-header.ts'
-import { IF_DUMP, isBlank, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
+import { IF_DUMP, isBlank, namesDelimiter, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import { lower, Titles } from './csv-titles.ts'
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
 import { faultAt } from '../../runtime/system/text-file.ts'
@@ -29,19 +29,30 @@ export async function* csvEntries(
   const titles = new Titles(options)
   const form = await formOf(head, titles, options.format === 'dump')
   let table: Table | undefined
+  let body: Body | undefined
   let last: Row | undefined
+  const caption: Row[] = []
+  /** The latest entries, which a repeated header can still show to be its caption. */
+  const held: Incoming[] = []
   yield* entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
     if (row.cells.length > COLUMNS_MAX)
       throw faultAt(row.line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
     if (isBlank(row)) return undefined
-    const kind = table?.body.kindOf(row)
+    const kind = body?.kindOf(row)
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
-    if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
+    if (table !== undefined && kind !== 'titles')
+      return held.push(table.entryOf((last = row))) > caption.length ? held.shift() : undefined
     if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
-    if (table !== undefined || titles.canBeHeader(row)) table = new Table(row, titles, { ...options, ...form })
-    else if (!row.cells[0]?.startsWith('sep=')) options.omissions.note('rows above the titles are left out', row.line)
+    if (table !== undefined || titles.canBeHeader(row)) {
+      table = new Table(row, titles, { ...options, ...form })
+      body ??= new Body({ caption, header: row, isPreview: false }, titles)
+      return undefined
+    }
+    caption.push(row)
+    if (!namesDelimiter(row)) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
+  yield held
   if (last !== undefined && isRowOfTotals(last.cells)) {
     options.omissions.note('the last row looks like one of totals, and was imported as an entry', last.line)
   }
@@ -50,7 +61,6 @@ export async function* csvEntries(
 type TableOptions = ReadOptions & CsvForm
 
 class Table {
-  readonly body: Body
   readonly #columns: readonly Column[]
   readonly #options: TableOptions
   /** The column of each part of the key. */
@@ -65,9 +75,7 @@ class Table {
   /** Whether the file could also be the text of a database. */
   readonly #mayBeDump: boolean
 
-  constructor(header: Row, titles: Titles, options: TableOptions) {
-    const { line, cells, raw } = header
-    this.body = new Body(header, titles)
+  constructor({ line, cells, raw }: Row, titles: Titles, options: TableOptions) {
     const numbers = new Set(options.numberColumns.map(lower))
     this.#columns = cells.map((cell) => {
       const column = columnOf(cell)

@@ -2,7 +2,7 @@
 import { shown } from '../../core/base/shape.ts'
 import { faultAt, newlinesIn } from '../../runtime/system/text-file.ts'
 import { Body } from './csv-body.ts'
-import { isBlank, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
+import { isBlank, namesDelimiter, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import { ROWS_ABOVE, type Titles } from './csv-titles.ts'
 import { refuseDump } from './other-stores.ts'
 
@@ -32,7 +32,8 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
   const [best] = readings.toSorted((a, b) => b.cells - a.cells)
   if (best !== undefined) {
     // A caption of one cell reads the same with each delimiter.
-    for (const { cells, form } of readings) if (cells === best.cells) await checkHeaderIsClear(head, form, titles)
+    const forms = readings.filter(({ cells }) => cells === best.cells).map(({ form }) => form)
+    await checkHeaderIsClear(head, forms, titles)
     return best.form
   }
   refuseDump(head)
@@ -52,13 +53,23 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
   )
 }
 
-/** Throws at a second header near the top, before the rows above it are written as entries. */
-async function checkHeaderIsClear(head: string, form: CsvForm, titles: Titles): Promise<void> {
-  let body: Body | undefined
-  for (const row of (await firstRows(head, form, ROWS_PREVIEWED)).rows) {
-    if (isBlank(row)) continue
-    if (body === undefined ? titles.canBeHeader(row) : body.kindOf(row) === 'titles') body = new Body(row, titles)
+/** Throws if the header is in doubt near the top, before any row is written as an entry. */
+async function checkHeaderIsClear(head: string, forms: readonly CsvForm[], titles: Titles): Promise<void> {
+  let inList: Row | undefined
+  for (const form of forms) {
+    const rows = (await firstRows(head, form, ROWS_PREVIEWED)).rows.filter((row) => !isBlank(row))
+    const at = rows.findIndex((row) => titles.canBeHeader(row))
+    const [above, header] = [rows[at - 1], rows[at]]
+    if (header === undefined) continue
+    const body = new Body({ caption: rows.slice(0, at), header, isPreview: true }, titles)
+    for (const row of rows.slice(at + 1)) body.kindOf(row)
+    if (header.cells.length === 1 && above?.line === header.line - 1 && !namesDelimiter(above)) inList = header
   }
+  if (inList === undefined || titles.line !== undefined) return
+  throw faultAt(
+    inList.line,
+    `this row can be the header, or an entry of a list without one: give --header-line ${inList.line}, or add a header above the list`,
+  )
 }
 
 function medianWidthOf(rows: readonly Row[]): number {

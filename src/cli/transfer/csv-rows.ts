@@ -84,7 +84,9 @@ async function* inPieces(text: AsyncIterable<string> | readonly string[]): Async
   for await (const part of text) yield* part.match(PIECE) ?? []
 }
 
-function problemOf({ code, message }: CsvError): string {
+function problemOf({ code, message, raw }: CsvError): string {
+  if (code === 'INVALID_OPENING_QUOTE' && /^[\r\n]*\uFEFF"/.test(String(raw)))
+    return 'a byte-order mark precedes a quote, as where files were joined: import them one by one'
   if (code === 'CSV_QUOTE_NOT_CLOSED')
     return 'the file ends within a cell that has an opening quote, but no closing one'
   if (code === 'INVALID_OPENING_QUOTE') return 'an unquoted cell contains a quote: quote the cell, and double the quote'
@@ -94,6 +96,11 @@ function problemOf({ code, message }: CsvError): string {
 
 export function isBlank({ cells }: Row): boolean {
   return cells.every((cell) => cell.trim() === '')
+}
+
+/** Excel's line `sep=;`. */
+export function namesDelimiter({ cells }: Row): boolean {
+  return cells[0]?.startsWith('sep=') === true
 }
 
 export function linesIn(cells: readonly string[]): number {

@@ -164,7 +164,7 @@ test('an import that fails: has the outcome none only before its first entry', a
 
 test('a caption that names the key: is refused, and left out with --header-line', async () => {
   const words = ['import', 'captioned', fileOf('Sorted by,sku\nsku,name\na,Apple\n'), '--key', 'sku'] as const
-  expect((await run(...words)).stderr).toMatch(/give --header-line 1 or --header-line 2/)
+  expect((await run(...words)).stderr).toMatch(/give --header-line 1\. .* give --header-line 2/)
   expect((await run(...words, '--header-line', '0')).code).toBe(2)
   expect((await run(...words, '--header-line', '2')).stdout).toBe('imported 1 entry into captioned\n')
   expect(await cluster.store.map('captioned').get('a')).toEqual({ sku: 'a', name: 'Apple' })

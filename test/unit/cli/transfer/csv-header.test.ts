@@ -29,7 +29,9 @@ test.for([
     const { entries, problem } = await read(text, { key: ['sku'] })
     expect(entries).toEqual({})
     expect(problem).toMatch(`line ${line}: this row and line ${caption} both name the key`)
-    expect(problem).toMatch(`give --header-line ${caption} or --header-line ${line}`)
+    expect(problem).toMatch(
+      `give --header-line ${caption}. If the rows above it are a caption, give --header-line ${line}`,
+    )
     const named = await read(text, { key: ['sku'], headerLine: line })
     expect([Object.keys(named.entries), named.problem]).toEqual([['a'], undefined])
   },
@@ -76,22 +78,60 @@ test.for([
   ['the two titles in another case', 'key,value\na,1\nKey,Value\n', ['a', 'Key']],
   ['the title of the only column', 'key\na\nkey\nb\n', ['a', 'key', 'b']],
   ['other titles', 'key,name\na,x\nkey,cost\nb,2\n', ['a', 'key', 'b']],
+  ['a title that has a digit', 'key,name,city\n1,x,y\nline1,key,name\n', ['1', 'line1']],
+  ['two titles beside empty columns', 'key,label,,\na,x,,\nlabel,Key,,\nb,y,,\n', ['a', 'label', 'b']],
   ['other titles below key and value', 'key,value\n\nname,key\nApple,a\n', ['name', 'Apple']],
   ['the title of the key as a value', 'key,en\na,OK\nb,Key\n', ['a', 'b']],
 ] as const)('a row with %s: is refused until --header-line makes it an entry', async ([, text, keys]) => {
   const { entries, problem } = await read(text)
   expect(entries).toEqual({})
-  expect(problem).toMatch(/^line 3: .* --header-line 1 or .* joined, import them one by one$/)
+  expect(problem).toMatch(/^line 3: .* joined, import them one by one\. .* --header-line 1\. /)
   const named = await read(text, { headerLine: 1 })
   expect([new Set(Object.keys(named.entries)), named.problem]).toEqual([new Set(keys), undefined])
   expect(named.notes).toEqual([expect.stringMatching(/line 3: rows that resemble the titles/)])
+})
+
+test('a doubt below a repeated header: is settled by the first header, which keeps all rows', async () => {
+  const text = 'key,en\na,OK\nkey,en\nb,Key\n'
+  expect((await read(text)).problem).toMatch(/^line 4: .* give --header-line 1$/)
+  expect(Object.keys((await read(text, { headerLine: 1 })).entries)).toEqual(['a', 'b'])
+})
+
+test.for([1, 20_000])(
+  'files of %i rows that were joined with their captions: give no caption as an entry',
+  async (count) => {
+    const file = `Sales,,\nMonth,May,\n\nkey,name,stock\n${'a,Apple,1\n'.repeat(count)}`
+    const { entries, problem } = await read(file + file)
+    expect(Object.keys(entries)).toEqual(count === 1 ? [] : ['a'])
+    expect(problem).toMatch(`line ${count + 6}: this row can be a caption, like line 2. If files were joined`)
+  },
+)
+
+test('a report with one caption, and its header on each page: is read whole', async () => {
+  const { entries, problem } = await read('Sales,\nkey,value\na,1\nkey,value\nb,2\n')
+  expect([entries, problem]).toEqual([{ a: '1', b: '2' }, undefined])
+})
+
+test('files with byte-order marks and quoted titles that were joined: are refused with that cause', async () => {
+  const { problem } = await read('\uFEFF"key","value"\r\n"a","1"\r\n'.repeat(2))
+  expect(problem).toMatch(/^line 3: a byte-order mark .* joined/)
+})
+
+test('a list that has the title of the key below its first row: is refused until the header is named', async () => {
+  const text = 'apple\nkey\nlemon\n'
+  expect(await read(text)).toMatchObject({
+    lines: [],
+    problem: expect.stringMatching(/^line 2: .* add a header/) as string,
+  })
+  expect((await read(text, { headerLine: 2 })).entries).toEqual({ lemon: {} })
+  expect((await read('sep=;\nkey\nlemon\n')).entries).toEqual({ lemon: {} })
 })
 
 test('a large file that was joined to one with other titles: stops before the second', async () => {
   const rows = Array.from({ length: 40_000 }, (_, at) => `k${at},${at}\n`).join('')
   const { lines, problem } = await read(`key,stock\n${rows}key,price2\nb,2\n`)
   expect(lines.length).toBe(40_000)
-  expect(problem).toMatch(/^line 40002: .* joined/)
+  expect(problem).toMatch(/^line 40002: .* joined, .* give --header-line 1$/)
 })
 
 test('a list of words with counts: has the title of the key as an entry, with a note', async () => {
@@ -113,7 +153,11 @@ test.for([
   expect({ keys: Object.keys(entries), problem }).toEqual({ keys: ['a', 'b', 'c'], problem: undefined })
 })
 
-test('the title of the key after a key with digits: is no second header', async () => {
-  const { entries, problem } = await read('id,name,state\nu1,Ann,WA\nu2,Bob,ID\n', { key: ['id'] })
-  expect([Object.keys(entries), problem]).toEqual([['u1', 'u2'], undefined])
+test.for([
+  ['after a key with digits', 'id,name,state\nu1,Ann,WA\nuu,Cy,WA\nu2,Bob,ID\n', 3],
+  ['after a number in the first entry', 'id,name,country\n1,Budi,ID\n', 1],
+  ['before a key with digits, far down', `name,country,id\n${'Ann,US,u1\n'.repeat(30)}Budi,ID,u2\n`, 31],
+] as const)('ID as a value %s: is no second header', async ([, text, count]) => {
+  const { lines, problem } = await read(text, { key: ['id'] })
+  expect([lines.length, problem]).toEqual([count, undefined])
 })
