@@ -6,14 +6,13 @@
  */
 import { faultAt } from '../../runtime/system/text-file.ts'
 import { columnOf, KEY_COLUMN, OWN_TITLE, VALUE_COLUMN } from './csv-cells.ts'
-import { linesIn, type Row } from './csv-rows.ts'
+import { linesIn, namesDelimiter, type Row } from './csv-rows.ts'
 import { nameOf, ROWS_ABOVE, type Titles } from './csv-titles.ts'
 
 const MAIL_ADDRESS = /[^\s@]@[^\s@.]+\.\p{L}/u
 const DIGIT = /\d/
 const LETTER = /\p{L}/u
 const YEAR = /\b(?:19|20)\d\d\b/
-const IF_JOINED = 'If files were joined, import them one by one'
 
 export type RowKind = 'titles' | 'entry like the titles' | 'entry'
 
@@ -26,6 +25,8 @@ interface Top {
 }
 
 export class Body {
+  /** Whether it has refused a row, so that the entries just above that one can be a caption. */
+  isInDoubt = false
   readonly #titles: Titles
   readonly #top: Top
   /** The latest row of titles. */
@@ -70,18 +71,21 @@ export class Body {
     const { header, isPreview } = this.#top
     const isFirstTable = isPreview && header === this.#header
     const ifCaption = isFirstTable ? `. If the rows above it are a caption, give --header-line ${row.line}` : ''
-    throw faultAt(row.line, `this row and line ${header.line} both name the key. ${this.#advice()}${ifCaption}`)
+    throw this.#doubt(row, `this row and line ${header.line} both name the key`, ifCaption)
   }
 
   /** A repeated header comes with its caption if files were joined, and without it on the next page of a report. */
   #checkHasNoCaption(): void {
     const last = this.#top.caption.at(-1)
-    if (last === undefined || this.#titles.line !== undefined || filledIn(last) !== filledIn(this.#above)) return
-    throw faultAt(this.#above.line, `this row can be a caption, like line ${last.line}. ${this.#advice()}`)
+    if (last === undefined || this.#titles.line !== undefined) return
+    const isAlike = namesDelimiter(last) ? namesDelimiter(this.#above) : filledIn(last) === filledIn(this.#above)
+    if (isAlike) throw this.#doubt(this.#above, `this row can be a caption, like line ${last.line}`)
   }
 
-  #advice(): string {
-    return `${IF_JOINED}. If this row is an entry, give --header-line ${this.#top.header.line}`
+  #doubt({ line }: Row, problem: string, further = ''): Error {
+    this.isInDoubt = true
+    const ifEntry = `If this row is an entry, give --header-line ${this.#top.header.line}`
+    return faultAt(line, `${problem}. If files were joined, import them one by one. ${ifEntry}${further}`)
   }
 
   /** Two exports can have different titles. A list of words can have its titles as an entry, so a narrow row has to be the very same. */
@@ -92,7 +96,7 @@ export class Body {
       return true
     if (cells.length !== header.length || !known.isSubsetOf(names)) return false
     if (known.size > 2) return true
-    return known.size === 2 && cells.every((cell, at) => columnOf(cell).name === columnOf(header[at] ?? '').name)
+    return cells.length > 1 && cells.every((cell, at) => columnOf(cell).name === columnOf(header[at] ?? '').name)
   }
 
   #hasOtherTitle({ cells }: Row): boolean {
@@ -108,16 +112,17 @@ export class Body {
   }
 
   /**
-   * Whether the row has a number, or a key with digits like the others. Titles can be years, and after that of the
-   * key also sizes. Those count only in a row that is too far down for the header.
+   * Whether the row has a number, or a key with digits like the others. A title can be a year, so that counts only below other
+   * numbers. After the key's title it can be any number, so those count only in a row that is too far down for the header.
    */
   #hasNumbers(row: Row): boolean {
     const [titleAt, keyAt] = [this.#titles.columnIn(row), this.#titles.columnIn(this.#header)]
     const isFarDown = this.#entries >= ROWS_ABOVE
     return row.cells.some((cell, at) => {
-      if (!DIGIT.test(cell) || !LETTER.test(this.#header.cells[at] ?? '')) return false
-      if (LETTER.test(cell)) return at === keyAt && this.#withDigits.has(at) && (at < titleAt || isFarDown)
-      return isFarDown ? this.#withDigits.has(at) : at < titleAt && !YEAR.test(cell)
+      if (!DIGIT.test(cell) || DIGIT.test(this.#header.cells[at] ?? '')) return false
+      const isLikeOthers = this.#withDigits.has(at) && (at < titleAt || isFarDown)
+      if (LETTER.test(cell)) return isLikeOthers && at === keyAt
+      return isLikeOthers || (at < titleAt && !YEAR.test(cell))
     })
   }
 }

@@ -34,7 +34,7 @@ export async function* csvEntries(
   const caption: Row[] = []
   /** The latest entries, which a repeated header can still show to be its caption. */
   const held: Incoming[] = []
-  yield* entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
+  const entries = entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
     if (row.cells.length > COLUMNS_MAX)
       throw faultAt(row.line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
     if (isBlank(row)) return undefined
@@ -52,6 +52,12 @@ export async function* csvEntries(
     if (!namesDelimiter(row)) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
+  try {
+    yield* entries
+  } catch (error) {
+    if (body?.isInDoubt !== true) yield held
+    throw error
+  }
   yield held
   if (last !== undefined && isRowOfTotals(last.cells)) {
     options.omissions.note('the last row looks like one of totals, and was imported as an entry', last.line)

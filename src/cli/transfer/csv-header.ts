@@ -53,7 +53,7 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
   )
 }
 
-/** Throws if the header is in doubt near the top, before any row is written as an entry. */
+/** Throws if the header is in doubt near the top, before any row is written as an entry. The first form is the chosen one. */
 async function checkHeaderIsClear(head: string, forms: readonly CsvForm[], titles: Titles): Promise<void> {
   let inList: Row | undefined
   for (const form of forms) {
@@ -63,13 +63,17 @@ async function checkHeaderIsClear(head: string, forms: readonly CsvForm[], title
     if (header === undefined) continue
     const body = new Body({ caption: rows.slice(0, at), header, isPreview: true }, titles)
     for (const row of rows.slice(at + 1)) body.kindOf(row)
-    if (header.cells.length === 1 && above?.line === header.line - 1 && !namesDelimiter(above)) inList = header
+    if (form === forms[0] && above?.line === header.line - 1 && [above, header].every(isWord)) inList = header
   }
   if (inList === undefined || titles.line !== undefined) return
   throw faultAt(
     inList.line,
     `this row can be the header, or an entry of a list without one: give --header-line ${inList.line}, or add a header above the list`,
   )
+}
+
+function isWord(row: Row): boolean {
+  return row.cells.length === 1 && !namesDelimiter(row)
 }
 
 function medianWidthOf(rows: readonly Row[]): number {

@@ -107,9 +107,20 @@ test.for([1, 20_000])(
   },
 )
 
-test('a report with one caption, and its header on each page: is read whole', async () => {
-  const { entries, problem } = await read('Sales,\nkey,value\na,1\nkey,value\nb,2\n')
-  expect([entries, problem]).toEqual([{ a: '1', b: '2' }, undefined])
+test.for([
+  ['a caption, and its header on each page', 'Sales,\nkey,value\na,1\nkey,value\nb,2\n'],
+  ['its delimiter, and an empty cell above a repeated header', 'sep=;\nkey;value\na;\nkey;value\nb;2\n'],
+  ['empty columns beside a repeated title', 'key,,\na,,\nkey,,\nb,,\n'],
+  ['a caption that is wider than its list', 'Report,2027\nkey\na\nb\n'],
+] as const)('a file with %s: is read whole', async ([, text]) => {
+  const { entries, problem } = await read(text)
+  expect([Object.keys(entries), problem]).toEqual([['a', 'b'], undefined])
+})
+
+test('a file with a caption that is cut off: gives all entries above the fault', async () => {
+  const { entries, problem } = await read('Sales\nMay\nkey,value\na,1\nb,2\nc')
+  expect(entries).toEqual({ a: '1', b: '2' })
+  expect(problem).toMatch(/^line 6: .* cut off/)
 })
 
 test('files with byte-order marks and quoted titles that were joined: are refused with that cause', async () => {
@@ -155,6 +166,8 @@ test.for([
 
 test.for([
   ['after a key with digits', 'id,name,state\nu1,Ann,WA\nuu,Cy,WA\nu2,Bob,ID\n', 3],
+  ['after a year below others', 'id,name,country\n2001,Ann,US\n2002,Budi,ID\n', 2],
+  ['after the number of its row', '#,state,id\n1,ID,bo\n', 1],
   ['after a number in the first entry', 'id,name,country\n1,Budi,ID\n', 1],
   ['before a key with digits, far down', `name,country,id\n${'Ann,US,u1\n'.repeat(30)}Budi,ID,u2\n`, 31],
 ] as const)('ID as a value %s: is no second header', async ([, text, count]) => {
