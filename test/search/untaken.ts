@@ -60,6 +60,8 @@ const REASONS: Readonly<Record<string, readonly RegExp[]>> = {
   'A full disk has to meet a register in the midst of a round. It only decides whether that round is refused.': [
     /needsRoom: /,
   ],
+  'Anti-entropy has to bring a state below a promise. It only starts a repair, as the mutant stuck-register-unrepaired checks.':
+    [/takeOver: .*kind: "stuck"/],
   'A scene aims at it, and misses in some blocks of 30 runs.': [
     /isInConflict: return|addsProposal|collectedUpTo === void 0|source === "probe"|source !== "operator"|it has just started/,
     /awaitsDebtor|scanFoundNone|loaded: for|#begin: if \(round\.isOver|#erase: if \(record/,
