@@ -1,18 +1,20 @@
 /**
- * Tells the entries below the header of a CSV file from further headers.
+ * Tells the entries below the header of a CSV file from further headers, their captions, and a footer.
  *
  * The first row that names the key can be a caption such as `Sorted by,sku`, and files that were joined have a header each. But an
  * entry can name the key too, as `ID` for Idaho does. A wrong guess would store wrong keys, so the user is asked in doubt.
  */
 import { faultAt } from '../../runtime/system/text-file.ts'
-import { columnOf, KEY_COLUMN, OWN_TITLE, VALUE_COLUMN } from './csv-cells.ts'
-import { linesIn, namesDelimiter, type Row } from './csv-rows.ts'
+import { columnOf, KEY_COLUMN, OWN_TITLE } from './csv-cells.ts'
+import { filledIn, namesDelimiter, type Row } from './csv-rows.ts'
 import { nameOf, ROWS_ABOVE, type Titles } from './csv-titles.ts'
 
 const MAIL_ADDRESS = /[^\s@]@[^\s@.]+\.\p{L}/u
 const DIGIT = /\d/
 const LETTER = /\p{L}/u
+const WORDS = /\S\s+\S/
 const YEAR = /\b(?:19|20)\d\d\b/
+const IF_JOINED = 'If files were joined, import them one by one'
 
 export type RowKind = 'titles' | 'entry like the titles' | 'entry'
 
@@ -32,6 +34,8 @@ export class Body {
   /** The latest row of titles. */
   #header: Row
   #above: Row
+  /** A row with nothing but a cell of several words, below which no row has had two cells. */
+  #remark: Row | undefined
   #entries = 0
   /** The columns in which an entry has had a digit. */
   readonly #withDigits = new Set<number>()
@@ -47,45 +51,54 @@ export class Body {
     const kind = this.#titles.areIn(row) ? this.#judge(row) : 'entry'
     if (kind === 'titles') {
       this.#checkHasNoCaption()
+      this.checkHasNoFooter()
       this.#header = this.#above = row
       return kind
     }
     this.#above = row
     this.#entries++
+    if (filledIn(row).length > 1) this.#remark = undefined
+    else if (row.cells.some((cell) => WORDS.test(cell))) this.#remark ??= row
     row.cells.forEach((cell, at) => {
       if (!this.#withDigits.has(at) && DIGIT.test(cell)) this.#withDigits.add(at)
     })
     return kind
   }
 
+  /** Call where a table ends. */
+  checkHasNoFooter(): void {
+    const header = this.#header
+    if (this.#remark === undefined || this.#titles.line !== undefined) return
+    if (filledIn(header).length > 1 && !header.cells.includes(OWN_TITLE))
+      throw this.#doubt(this.#remark, 'this row has only one cell. If it is a footer or a caption, remove it')
+  }
+
   #judge(row: Row): RowKind {
     const titles = this.#titles
     if (this.#repeatsTitles(row)) return 'titles'
     if (this.#header.cells.includes(OWN_TITLE) || row.cells.some((cell) => MAIL_ADDRESS.test(cell))) return 'entry'
-    if (!this.#hasOtherTitle(row)) {
-      if (this.#continuesPairs(row)) return 'entry like the titles'
-      if (this.#hasNumbers(row))
-        return titles.columnIn(row) === titles.columnIn(this.#header) ? 'entry like the titles' : 'entry'
-    }
-    if (titles.line !== undefined) return 'entry like the titles'
+    if (titles.line !== undefined || (!this.#hasOtherTitle(row) && this.#hasNumbers(row)))
+      return 'entry like the titles'
     const { header, isPreview } = this.#top
     const isFirstTable = isPreview && header === this.#header
     const ifCaption = isFirstTable ? `. If the rows above it are a caption, give --header-line ${row.line}` : ''
-    throw this.#doubt(row, `this row and line ${header.line} both name the key`, ifCaption)
+    throw this.#doubt(row, `this row and line ${header.line} both name the key. ${IF_JOINED}`, ifCaption)
   }
 
   /** A repeated header comes with its caption if files were joined, and without it on the next page of a report. */
   #checkHasNoCaption(): void {
     const last = this.#top.caption.at(-1)
     if (last === undefined || this.#titles.line !== undefined) return
-    const isAlike = namesDelimiter(last) ? namesDelimiter(this.#above) : filledIn(last) === filledIn(this.#above)
-    if (isAlike) throw this.#doubt(this.#above, `this row can be a caption, like line ${last.line}`)
+    const isAlike = namesDelimiter(last)
+      ? namesDelimiter(this.#above)
+      : filledIn(last).join() === filledIn(this.#above).join()
+    if (isAlike) throw this.#doubt(this.#above, `this row can be a caption, like line ${last.line}. ${IF_JOINED}`)
   }
 
   #doubt({ line }: Row, problem: string, further = ''): Error {
     this.isInDoubt = true
     const ifEntry = `If this row is an entry, give --header-line ${this.#top.header.line}`
-    return faultAt(line, `${problem}. If files were joined, import them one by one. ${ifEntry}${further}`)
+    return faultAt(line, `${problem}. ${ifEntry}${further}`)
   }
 
   /** Two exports can have different titles. A list of words can have its titles as an entry, so a narrow row has to be the very same. */
@@ -104,19 +117,13 @@ export class Body {
     return words.length > this.#titles.key.length
   }
 
-  /** The titles `key` and `value` are no caption, unless a blank line ends their table. */
-  #continuesPairs({ line }: Row): boolean {
-    const known = namesOf(this.#header.cells)
-    const isAdjacent = line === this.#above.line + linesIn(this.#above.cells)
-    return isAdjacent && known.size === 2 && known.has(KEY_COLUMN) && known.has(VALUE_COLUMN)
-  }
-
   /**
-   * Whether the row has a number, or a key with digits like the others. A title can be a year, so that counts only below other
-   * numbers. After the key's title it can be any number, so those count only in a row that is too far down for the header.
+   * Whether the row has the key's title in another column, and a number, or a key with digits like the others. A title can be a year,
+   * so that counts only below other numbers. After the key's title it can be any number, so those count only far below the header.
    */
   #hasNumbers(row: Row): boolean {
     const [titleAt, keyAt] = [this.#titles.columnIn(row), this.#titles.columnIn(this.#header)]
+    if (titleAt === keyAt) return false
     const isFarDown = this.#entries >= ROWS_ABOVE
     return row.cells.some((cell, at) => {
       if (!DIGIT.test(cell) || DIGIT.test(this.#header.cells[at] ?? '')) return false
@@ -129,9 +136,4 @@ export class Body {
 
 function namesOf(cells: readonly string[]): ReadonlySet<string> {
   return new Set(cells.map(nameOf).filter((name) => name !== ''))
-}
-
-/** The columns whose cells are not empty, as a text. */
-function filledIn({ cells }: Row): string {
-  return cells.flatMap((cell, at) => (cell.trim() === '' ? [] : [at])).join()
 }

@@ -7,7 +7,7 @@ import { Body } from './csv-body.ts'
 import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
 import { formOf } from './csv-header.ts'
 import { IF_DUMP, isBlank, namesDelimiter, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
-import { lower, Titles } from './csv-titles.ts'
+import { lower, ROWS_ABOVE, Titles } from './csv-titles.ts'
 import { entriesOf, keyFrom, type Incoming, type ReadOptions } from './incoming.ts'
 import { faultAt } from '../../runtime/system/text-file.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
@@ -15,6 +15,8 @@ import { checkJsonSize } from './json-size.ts'
 
 /** As in spreadsheets. */
 const COLUMNS_MAX = 16_384
+/** More than a row of a caption has. */
+const CAPTION_CHARS = 4096
 const NULL_CELL = '\\N'
 const LIKE_TITLES = 'rows that resemble the titles are imported as entries'
 const ESCAPE = /\\([\\bfnrtv0])/g
@@ -32,16 +34,13 @@ export async function* csvEntries(
   let body: Body | undefined
   let last: Row | undefined
   const caption: Row[] = []
-  /** The latest entries, which a repeated header can still show to be its caption. */
-  const held: Incoming[] = []
   const entries = entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
     if (row.cells.length > COLUMNS_MAX)
       throw faultAt(row.line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
     if (isBlank(row)) return undefined
     const kind = body?.kindOf(row)
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
-    if (table !== undefined && kind !== 'titles')
-      return held.push(table.entryOf((last = row))) > caption.length ? held.shift() : undefined
+    if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
     if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
     if (table !== undefined || titles.canBeHeader(row)) {
       table = new Table(row, titles, { ...options, ...form })
@@ -52,8 +51,15 @@ export async function* csvEntries(
     if (!namesDelimiter(row)) options.omissions.note('rows above the titles are left out', row.line)
     return undefined
   })
+  /** The latest entries, which can still turn out to be a footer, or the caption of a further header. */
+  const held: Incoming[] = []
   try {
-    yield* entries
+    for await (const batch of entries) {
+      held.push(...batch)
+      const afterLarge = held.findLastIndex(({ chars }) => chars > CAPTION_CHARS) + 1
+      yield held.splice(0, Math.max(afterLarge, held.length - ROWS_ABOVE))
+    }
+    body?.checkHasNoFooter()
   } catch (error) {
     if (body?.isInDoubt !== true) yield held
     throw error

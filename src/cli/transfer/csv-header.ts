@@ -2,7 +2,7 @@
 import { shown } from '../../core/base/shape.ts'
 import { faultAt, newlinesIn } from '../../runtime/system/text-file.ts'
 import { Body } from './csv-body.ts'
-import { isBlank, namesDelimiter, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
+import { filledIn, isBlank, linesIn, namesDelimiter, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import { ROWS_ABOVE, type Titles } from './csv-titles.ts'
 import { refuseDump } from './other-stores.ts'
 
@@ -55,25 +55,49 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
 
 /** Throws if the header is in doubt near the top, before any row is written as an entry. The first form is the chosen one. */
 async function checkHeaderIsClear(head: string, forms: readonly CsvForm[], titles: Titles): Promise<void> {
-  let inList: Row | undefined
+  let doubt: Error | undefined
   for (const form of forms) {
     const rows = (await firstRows(head, form, ROWS_PREVIEWED)).rows.filter((row) => !isBlank(row))
     const at = rows.findIndex((row) => titles.canBeHeader(row))
-    const [above, header] = [rows[at - 1], rows[at]]
+    const header = rows[at]
     if (header === undefined) continue
-    const body = new Body({ caption: rows.slice(0, at), header, isPreview: true }, titles)
-    for (const row of rows.slice(at + 1)) body.kindOf(row)
-    if (form === forms[0] && above?.line === header.line - 1 && [above, header].every(isWord)) inList = header
+    const [caption, below] = [rows.slice(0, at), rows.slice(at + 1)]
+    const body = new Body({ caption, header, isPreview: true }, titles)
+    for (const row of below) body.kindOf(row)
+    const entry =
+      form === forms[0] && titles.line === undefined ? entryAbove({ caption, header, below }, titles) : undefined
+    if (entry !== undefined)
+      doubt = faultAt(
+        header.line,
+        `this row names the key, but line ${entry.line} can be an entry. If the rows above it are a caption, give --header-line ${header.line}. Otherwise add a header in the first line, or move it there`,
+      )
   }
-  if (inList === undefined || titles.line !== undefined) return
-  throw faultAt(
-    inList.line,
-    `this row can be the header, or an entry of a list without one: give --header-line ${inList.line}, or add a header above the list`,
-  )
+  if (doubt !== undefined) throw doubt
 }
 
-function isWord(row: Row): boolean {
-  return row.cells.length === 1 && !namesDelimiter(row)
+interface FirstRows {
+  readonly caption: readonly Row[]
+  readonly header: Row
+  readonly below: readonly Row[]
+}
+
+/**
+ * A row above the header that would be lost if the file has no header, or was sorted with it. A caption is set off by an empty row, has
+ * another width or no key, or is a single cell above rows that all have more.
+ */
+function entryAbove({ caption, header, below }: FirstRows, titles: Titles): Row | undefined {
+  const spacing = below[0] === undefined ? Infinity : linesBetween(header, below[0])
+  const setOff = caption.findLastIndex((row, at) => linesBetween(row, caption[at + 1] ?? header) > spacing)
+  const fewest = [header, ...below].some((row) => filledIn(row).length === 1) ? 1 : 2
+  return caption.slice(setOff + 1).find((row) => {
+    const filled = filledIn(row)
+    const fits = row.cells.length === header.cells.length && filled.includes(titles.columnIn(header))
+    return fits && filled.length >= fewest && !namesDelimiter(row)
+  })
+}
+
+function linesBetween(above: Row, below: Row): number {
+  return below.line - above.line - linesIn(above.cells)
 }
 
 function medianWidthOf(rows: readonly Row[]): number {

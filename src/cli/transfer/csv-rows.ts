@@ -98,6 +98,11 @@ export function isBlank({ cells }: Row): boolean {
   return cells.every((cell) => cell.trim() === '')
 }
 
+/** The columns whose cells are not empty. */
+export function filledIn({ cells }: Row): readonly number[] {
+  return cells.map((_, at) => at).filter((at) => cells[at]?.trim() !== '')
+}
+
 /** Excel's line `sep=;`. */
 export function namesDelimiter({ cells }: Row): boolean {
   return cells[0]?.startsWith('sep=') === true

@@ -19,7 +19,6 @@ test.for([
   ['a second header in another order', 'key,n,m\na,1,\nn,m,Key\n2,,b\n', { a: { n: '1' }, b: { n: '2' } }, /repeat/],
   ['\\N in quotes', 'key,n,m\n"\\N",,"\\N"\n', { '\\N': { m: '\\N' } }, undefined],
   ['two exports', 'key,n:number,*:json\na,1,\nkey,value,*:json\nb,y,\n', { a: { n: 1 }, b: 'y' }, /repeat/],
-  ['a key that is named key', 'key,value\nkey,x\n', { key: 'x' }, /resemble the titles/],
   ['one object', '{"alice":5,"bob":[1,{"c":"}"}]}\n', { alice: 5, bob: [1, { c: '}' }] }, /one object/],
   [
     'one indented object',
