@@ -51,6 +51,20 @@ test.for([
     }),
 )
 
+test.for([3_000, 6_000])(
+  'a spare has crashed, and silentMs is %i: a stopping member waits for it that long',
+  (silentMs) =>
+    inRack({ size: 3, silentMs }, async (rack) => {
+      await fleetWithSpare(rack)
+      rack.crash('d')
+      const beganAtMs = performance.now()
+      expect((await rack.stop('b')).error).toBeUndefined()
+      const tookMs = performance.now() - beganAtMs
+      expect(tookMs).toBeGreaterThanOrEqual(silentMs)
+      expect(tookMs).toBeLessThan(silentMs + 2_000)
+    }),
+)
+
 test('a crashed spare is not given up for minutes: two members still stop one at a time, and without an error', () =>
   inRack({ size: 3, silentMs: 300_000 }, async (rack) => {
     await fleetWithSpare(rack)
