@@ -6,13 +6,13 @@
  */
 import { faultAt } from '../../runtime/system/text-file.ts'
 import { columnOf, KEY_COLUMN, OWN_TITLE } from './csv-cells.ts'
+import { Footer } from './csv-margins.ts'
 import { filledIn, namesDelimiter, type Row } from './csv-rows.ts'
-import { nameOf, ROWS_ABOVE, type Titles } from './csv-titles.ts'
+import { lower, nameOf, ROWS_ABOVE, type Titles } from './csv-titles.ts'
 
 const MAIL_ADDRESS = /[^\s@]@[^\s@.]+\.\p{L}/u
 const DIGIT = /\d/
 const LETTER = /\p{L}/u
-const WORDS = /\S\s+\S/
 const YEAR = /\b(?:19|20)\d\d\b/
 const IF_JOINED = 'If files were joined, import them one by one'
 
@@ -22,8 +22,6 @@ interface Top {
   /** The rows above the header that are not blank. */
   readonly caption: readonly Row[]
   readonly header: Row
-  /** Whether only the first rows of the file will follow. `--header-line` can name any of those. */
-  readonly isPreview: boolean
 }
 
 export class Body {
@@ -31,11 +29,12 @@ export class Body {
   isInDoubt = false
   readonly #titles: Titles
   readonly #top: Top
+  /** The titles of the first header that are words. */
+  readonly #words: ReadonlySet<string>
   /** The latest row of titles. */
   #header: Row
   #above: Row
-  /** A row with nothing but a cell of several words, below which no row has had two cells. */
-  #remark: Row | undefined
+  #footer: Footer
   #entries = 0
   /** The columns in which an entry has had a digit. */
   readonly #withDigits = new Set<number>()
@@ -43,34 +42,45 @@ export class Body {
   constructor(top: Top, titles: Titles) {
     this.#titles = titles
     this.#top = top
+    this.#words = new Set(top.header.cells.map(nameOf).filter((name) => LETTER.test(name)))
     this.#header = this.#above = top.header
+    this.#footer = new Footer(top.header)
   }
 
   /** Call for each row that is not blank, in order. Throws if the row can be an entry as well as a header. */
   kindOf(row: Row): RowKind {
-    const kind = this.#titles.areIn(row) ? this.#judge(row) : 'entry'
+    const kind = this.#titles.areIn(row) || this.#isLikeHeader(row) ? this.#judge(row) : 'entry'
     if (kind === 'titles') {
       this.#checkHasNoCaption()
       this.checkHasNoFooter()
       this.#header = this.#above = row
+      this.#footer = new Footer(row)
       return kind
     }
     this.#above = row
     this.#entries++
-    if (filledIn(row).length > 1) this.#remark = undefined
-    else if (row.cells.some((cell) => WORDS.test(cell))) this.#remark ??= row
+    this.#footer.add(row)
     row.cells.forEach((cell, at) => {
       if (!this.#withDigits.has(at) && DIGIT.test(cell)) this.#withDigits.add(at)
     })
     return kind
   }
 
-  /** Call where a table ends. */
+  /** Call where a table ends. `--header-line` below a caption was given for that, and says nothing about a footer. */
   checkHasNoFooter(): void {
-    const header = this.#header
-    if (this.#remark === undefined || this.#titles.line !== undefined) return
-    if (filledIn(header).length > 1 && !header.cells.includes(OWN_TITLE))
-      throw this.#doubt(this.#remark, 'this row has only one cell. If it is a footer or a caption, remove it')
+    const { start } = this.#footer
+    const isSettled = this.#titles.line !== undefined && this.#top.caption.length === 0
+    if (start === undefined || isSettled || this.#header.cells.includes(OWN_TITLE)) return
+    throw this.#doubt(start, `this row can begin a footer or a caption: if so, remove that. ${this.#ifEntry()}`)
+  }
+
+  /** The header of a further file can have another title for the key. A byte-order mark begins a file. */
+  #isLikeHeader({ cells }: Row): boolean {
+    if (cells[0]?.startsWith('\uFEFF') === true) return true
+    const known = cells.filter((cell) => this.#words.has(lower(cell)))
+    if (known.length < 2 || new Set(known.map(lower)).size < 2) return false
+    // A survey repeats the titles of the boxes that were ticked.
+    return !DIGIT.test(cells[this.#titles.columnIn(this.#header)] ?? '')
   }
 
   #judge(row: Row): RowKind {
@@ -79,26 +89,40 @@ export class Body {
     if (this.#header.cells.includes(OWN_TITLE) || row.cells.some((cell) => MAIL_ADDRESS.test(cell))) return 'entry'
     if (titles.line !== undefined || (!this.#hasOtherTitle(row) && this.#hasNumbers(row)))
       return 'entry like the titles'
-    const { header, isPreview } = this.#top
-    const isFirstTable = isPreview && header === this.#header
-    const ifCaption = isFirstTable ? `. If the rows above it are a caption, give --header-line ${row.line}` : ''
-    throw this.#doubt(row, `this row and line ${header.line} both name the key. ${IF_JOINED}`, ifCaption)
+    const { header } = this.#top
+    const isNearTop = header === this.#header && this.#entries < ROWS_ABOVE
+    const ifEntry = `If this row is an entry, give --header-line ${header.line}`
+    if (!titles.areIn(row)) throw this.#doubt(row, `this row can be a further header. ${IF_JOINED}. ${ifEntry}`)
+    const ifCaption = isNearTop ? `. If the rows above it are a caption, give --header-line ${row.line}` : ''
+    throw this.#doubt(row, `this row and line ${header.line} both name the key. ${IF_JOINED}. ${ifEntry}${ifCaption}`)
   }
 
   /** A repeated header comes with its caption if files were joined, and without it on the next page of a report. */
   #checkHasNoCaption(): void {
     const last = this.#top.caption.at(-1)
-    if (last === undefined || this.#titles.line !== undefined) return
+    if (last === undefined) return
     const isAlike = namesDelimiter(last)
       ? namesDelimiter(this.#above)
       : filledIn(last).join() === filledIn(this.#above).join()
-    if (isAlike) throw this.#doubt(this.#above, `this row can be a caption, like line ${last.line}. ${IF_JOINED}`)
+    if (isAlike)
+      throw this.#doubt(
+        this.#above,
+        `this row can be a caption, like line ${last.line}. ${IF_JOINED}. ${this.#ifEntry()}`,
+      )
   }
 
-  #doubt({ line }: Row, problem: string, further = ''): Error {
+  #ifEntry(): string {
+    const { caption, header } = this.#top
+    const remedy =
+      caption.length === 0
+        ? `give --header-line ${header.line}`
+        : `remove the lines above line ${header.line}, and give --header-line 1`
+    return `If this row is an entry, ${remedy}`
+  }
+
+  #doubt({ line }: Row, problem: string): Error {
     this.isInDoubt = true
-    const ifEntry = `If this row is an entry, give --header-line ${this.#top.header.line}`
-    return faultAt(line, `${problem}. ${ifEntry}${further}`)
+    return faultAt(line, problem)
   }
 
   /** Two exports can have different titles. A list of words can have its titles as an entry, so a narrow row has to be the very same. */
@@ -123,7 +147,7 @@ export class Body {
    */
   #hasNumbers(row: Row): boolean {
     const [titleAt, keyAt] = [this.#titles.columnIn(row), this.#titles.columnIn(this.#header)]
-    if (titleAt === keyAt) return false
+    if (titleAt === keyAt || titleAt < 0) return false
     const isFarDown = this.#entries >= ROWS_ABOVE
     return row.cells.some((cell, at) => {
       if (!DIGIT.test(cell) || DIGIT.test(this.#header.cells[at] ?? '')) return false

@@ -32,7 +32,6 @@ export async function* csvEntries(
   const form = await formOf(head, titles, options.format === 'dump')
   let table: Table | undefined
   let body: Body | undefined
-  let last: Row | undefined
   const caption: Row[] = []
   const entries = entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
     if (row.cells.length > COLUMNS_MAX)
@@ -40,11 +39,15 @@ export async function* csvEntries(
     if (isBlank(row)) return undefined
     const kind = body?.kindOf(row)
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
-    if (table !== undefined && kind !== 'titles') return table.entryOf((last = row))
+    if (table !== undefined && kind !== 'titles') {
+      if (isRowOfTotals(row.cells))
+        options.omissions.note('rows that resemble totals are imported as entries', row.line)
+      return table.entryOf(row)
+    }
     if (table !== undefined) options.omissions.note('rows that repeat the titles are left out', row.line)
     if (table !== undefined || titles.canBeHeader(row)) {
       table = new Table(row, titles, { ...options, ...form })
-      body ??= new Body({ caption, header: row, isPreview: false }, titles)
+      body ??= new Body({ caption, header: row }, titles)
       return undefined
     }
     caption.push(row)
@@ -65,9 +68,6 @@ export async function* csvEntries(
     throw error
   }
   yield held
-  if (last !== undefined && isRowOfTotals(last.cells)) {
-    options.omissions.note('the last row looks like one of totals, and was imported as an entry', last.line)
-  }
 }
 
 type TableOptions = ReadOptions & CsvForm
@@ -117,9 +117,10 @@ class Table {
     const cells = this.#options.format === 'dump' ? row.cells.map((cell) => this.#unescaped(cell, line)) : row.cells
     const columns = this.#columns
     if (cells.length < columns.length) {
-      const problem = `${cells.length} cells for ${columns.length} columns: the file is cut off, or cells are missing`
+      const problem = `the row has ${cells.length} of ${columns.length} cells: it is a footer, the file is cut off, or cells are missing`
       const mayBeHeader = row.raw.split(/[,;\t|"]/).some((cell) => lower(cell) === this.#keyTitle)
-      throw faultAt(line, mayBeHeader ? `${problem}; if these are the titles, give --header-line ${line}` : problem)
+      const ifHeader = `. If files were joined, import them one by one. If the rows above it are a caption, give --header-line ${line}`
+      throw faultAt(line, mayBeHeader ? problem + ifHeader : problem)
     }
     const keyAt = this.#isKeyApart ? this.#key.get(KEY_COLUMN) : undefined
     const fields: [string, unknown][] = []
@@ -130,7 +131,7 @@ class Table {
       if (cell === '' || at === keyAt) continue
       const column = columns[at]
       if (column === undefined || column.name === '')
-        throw faultAt(line, `${shown(cell)} is in a column without a title`)
+        throw faultAt(line, `${shown(cell)} is in a column without a title: give it one, or remove it`)
       if (column.name === REST_COLUMN) rest = this.#valueOf(cell, { ...column, kind: 'json' }, line)
       else fields.push([column.name, this.#valueOf(cell, column, line)])
     }

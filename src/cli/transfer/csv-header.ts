@@ -2,7 +2,9 @@
 import { shown } from '../../core/base/shape.ts'
 import { faultAt, newlinesIn } from '../../runtime/system/text-file.ts'
 import { Body } from './csv-body.ts'
-import { filledIn, isBlank, linesIn, namesDelimiter, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
+import { OWN_TITLE } from './csv-cells.ts'
+import { entryAbove } from './csv-margins.ts'
+import { isBlank, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import { ROWS_ABOVE, type Titles } from './csv-titles.ts'
 import { refuseDump } from './other-stores.ts'
 
@@ -10,9 +12,16 @@ const DELIMITERS = [',', ';', '\t', '|'] as const
 /** More than any caption has. */
 const ROWS_PREVIEWED = 1000
 
-/** Chooses the delimiter that gives the header the most cells. */
+/** The first rows of a file with one delimiter, from the header on. */
+interface Reading {
+  readonly form: CsvForm
+  readonly header: Row
+  readonly table: readonly Row[]
+}
+
+/** Throws if the file has no header, or one that is in doubt. */
 export async function formOf(head: string, titles: Titles, isDump: boolean): Promise<CsvForm> {
-  const readings: { readonly form: CsvForm; readonly cells: number }[] = []
+  const readings: Reading[] = []
   const failures: unknown[] = []
   let widest: Row | undefined
   for (const delimiter of DELIMITERS) {
@@ -20,19 +29,19 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
     const { rows, failure } = await firstRows(head, form, Math.max(ROWS_ABOVE, titles.line ?? 0))
     if (failure !== undefined) failures.push(failure)
     const begin = rows.findIndex((row) => titles.canBeHeader(row))
-    const found = rows[begin]?.cells
-    if (found !== undefined) {
+    const header = rows[begin]
+    if (header !== undefined) {
       const table = rows.slice(begin)
-      const isSpaced = found.length > 1 && found.slice(1).every((title) => title.startsWith(' '))
-      readings.push({ form: { ...form, isSpaced, width: medianWidthOf(table) }, cells: found.length })
+      const isSpaced = header.cells.length > 1 && header.cells.slice(1).every((title) => title.startsWith(' '))
+      readings.push({ form: { ...form, isSpaced, width: medianWidthOf(table) }, header, table })
     }
     for (const row of rows)
       if (row.line === (titles.line ?? row.line) && row.cells.length > (widest?.cells.length ?? 0)) widest = row
   }
-  const [best] = readings.toSorted((a, b) => b.cells - a.cells)
+  const best = bestOf(readings)
   if (best !== undefined) {
     // A caption of one cell reads the same with each delimiter.
-    const forms = readings.filter(({ cells }) => cells === best.cells).map(({ form }) => form)
+    const forms = (best.header.cells.length === 1 ? readings : [best]).map(({ form }) => form)
     await checkHeaderIsClear(head, forms, titles)
     return best.form
   }
@@ -53,6 +62,24 @@ export async function formOf(head: string, titles: Titles, isDump: boolean): Pro
   )
 }
 
+/** Chooses the delimiter that gives the header the most cells. Throws if that header can be an entry such as `scopes,read|key|write`. */
+function bestOf(readings: readonly Reading[]): Reading | undefined {
+  const fromTop = readings.toSorted((a, b) => a.header.line - b.header.line)
+  const own = fromTop.find(({ header }) => header.cells.includes(OWN_TITLE))
+  const [best] = fromTop.toSorted((a, b) => b.header.cells.length - a.header.cells.length)
+  if (own !== undefined || best === undefined) return own
+  const { line } = best.header
+  const rival = fromTop.find(
+    ({ header, table }) =>
+      header.line < line && table.some((row) => row.line === line && row.cells.length === header.cells.length),
+  )
+  if (rival === undefined) return best
+  throw faultAt(
+    line,
+    `this row and line ${rival.header.line} both name the key, with different separators. If this row is an entry, give --header-line ${rival.header.line}. If the rows above it are a caption, give --header-line ${line}`,
+  )
+}
+
 /** Throws if the header is in doubt near the top, before any row is written as an entry. The first form is the chosen one. */
 async function checkHeaderIsClear(head: string, forms: readonly CsvForm[], titles: Titles): Promise<void> {
   let doubt: Error | undefined
@@ -62,10 +89,12 @@ async function checkHeaderIsClear(head: string, forms: readonly CsvForm[], title
     const header = rows[at]
     if (header === undefined) continue
     const [caption, below] = [rows.slice(0, at), rows.slice(at + 1)]
-    const body = new Body({ caption, header, isPreview: true }, titles)
+    const body = new Body({ caption, header }, titles)
     for (const row of below) body.kindOf(row)
     const entry =
-      form === forms[0] && titles.line === undefined ? entryAbove({ caption, header, below }, titles) : undefined
+      form === forms[0] && titles.line === undefined
+        ? entryAbove({ caption, header, below }, titles.columnIn(header))
+        : undefined
     if (entry !== undefined)
       doubt = faultAt(
         header.line,
@@ -73,31 +102,6 @@ async function checkHeaderIsClear(head: string, forms: readonly CsvForm[], title
       )
   }
   if (doubt !== undefined) throw doubt
-}
-
-interface FirstRows {
-  readonly caption: readonly Row[]
-  readonly header: Row
-  readonly below: readonly Row[]
-}
-
-/**
- * A row above the header that would be lost if the file has no header, or was sorted with it. A caption is set off by an empty row, has
- * another width or no key, or is a single cell above rows that all have more.
- */
-function entryAbove({ caption, header, below }: FirstRows, titles: Titles): Row | undefined {
-  const spacing = below[0] === undefined ? Infinity : linesBetween(header, below[0])
-  const setOff = caption.findLastIndex((row, at) => linesBetween(row, caption[at + 1] ?? header) > spacing)
-  const fewest = [header, ...below].some((row) => filledIn(row).length === 1) ? 1 : 2
-  return caption.slice(setOff + 1).find((row) => {
-    const filled = filledIn(row)
-    const fits = row.cells.length === header.cells.length && filled.includes(titles.columnIn(header))
-    return fits && filled.length >= fewest && !namesDelimiter(row)
-  })
-}
-
-function linesBetween(above: Row, below: Row): number {
-  return below.line - above.line - linesIn(above.cells)
 }
 
 function medianWidthOf(rows: readonly Row[]): number {

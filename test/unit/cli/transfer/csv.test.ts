@@ -33,7 +33,7 @@ test.each<readonly [string, string | Uint8Array, Options]>([
 
 describe('problems', () => {
   test.each<readonly [string, string | Uint8Array, RegExp, Options]>([
-    ['cut off in a row', 'key,a,b\nx,1,2\ny,1', /^line 3: 2 cells for 3 columns/, {}],
+    ['cut off in a row', 'key,a,b\nx,1,2\ny,1', /^line 3: the row has 2 of 3 cells/, {}],
     ['cut off in a quoted cell', 'key,a\nx,1\n\ny,"1\n2\n', /^line 4: the file ends within a cell/, {}],
     ['another encoding', Buffer.from('key,a\nx,1\ny,\u00e4\n', 'latin1'), /^line 3: .*--encoding windows-1252/, {}],
     [
@@ -140,10 +140,10 @@ test('line ends in quoted cells: stay as they are, and count as lines', async ()
   expect(found).toEqual({ entries: { 'a\nb': '1', 'a\r\nb': '2', 'a\rb': '3' }, lines: [2, 4, 6], problem: undefined })
 })
 
-test('rows above the titles, and a row of totals: are told', async () => {
-  expect((await read('Stock\nMay\nkey,value\na,1\nTotal,1\n\n')).notes).toEqual([
+test('rows above the titles, and a row of totals above further entries: are told', async () => {
+  expect((await read('Stock\nMay\nkey,value\na,1\nTotal,1\nb,2\n')).notes).toEqual([
     '2 from line 1: rows above the titles are left out',
-    '1 from line 5: the last row looks like one of totals, and was imported as an entry',
+    '1 from line 5: rows that resemble totals are imported as entries',
   ])
 })
 
