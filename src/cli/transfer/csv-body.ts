@@ -25,8 +25,6 @@ interface Top {
 }
 
 export class Body {
-  /** Whether it has refused a row, so that the entries just above that one can be a caption. */
-  isInDoubt = false
   readonly #titles: Titles
   readonly #top: Top
   /** The titles of the first header that are words. */
@@ -36,6 +34,7 @@ export class Body {
   #above: Row
   #footer: Footer
   #entries = 0
+  #hasRefused = false
   /** The columns in which an entry has had a digit. */
   readonly #withDigits = new Set<number>()
 
@@ -45,6 +44,11 @@ export class Body {
     this.#words = new Set(top.header.cells.map(nameOf).filter((name) => LETTER.test(name)))
     this.#header = this.#above = top.header
     this.#footer = new Footer(top.header)
+  }
+
+  /** The line from which on the latest entries can be a footer or a caption, if the file is not read further. */
+  get doubtfulFrom(): number {
+    return this.#hasRefused ? 0 : (this.#footerStart()?.line ?? Infinity)
   }
 
   /** Call for each row that is not blank, in order. Throws if the row can be an entry as well as a header. */
@@ -66,19 +70,25 @@ export class Body {
     return kind
   }
 
-  /** Call where a table ends. `--header-line` below a caption was given for that, and says nothing about a footer. */
+  /** Call where a table ends. */
   checkHasNoFooter(): void {
-    const { start } = this.#footer
-    const isSettled = this.#titles.line !== undefined && this.#top.caption.length === 0
-    if (start === undefined || isSettled || this.#header.cells.includes(OWN_TITLE)) return
+    const start = this.#footerStart()
+    if (start === undefined) return
     throw this.#doubt(start, `this row can begin a footer or a caption: if so, remove that. ${this.#ifEntry()}`)
+  }
+
+  /** `--header-line` below a caption was given for that, and says nothing about a footer. */
+  #footerStart(): Row | undefined {
+    const isSettled = this.#titles.line !== undefined && this.#top.caption.length === 0
+    return isSettled || this.#header.cells.includes(OWN_TITLE) ? undefined : this.#footer.start
   }
 
   /** The header of a further file can have another title for the key. A byte-order mark begins a file. */
   #isLikeHeader({ cells }: Row): boolean {
     if (cells[0]?.startsWith('\uFEFF') === true) return true
-    const known = cells.filter((cell) => this.#words.has(lower(cell)))
-    if (known.length < 2 || new Set(known.map(lower)).size < 2) return false
+    const other = cells.findIndex((cell) => !this.#words.has(lower(cell)))
+    const hasTitles = cells.length > 2 && cells.every((cell, at) => at <= other || this.#words.has(lower(cell)))
+    if (!hasTitles || namesOf(cells).size < cells.length) return false
     // A survey repeats the titles of the boxes that were ticked.
     return !DIGIT.test(cells[this.#titles.columnIn(this.#header)] ?? '')
   }
@@ -121,7 +131,7 @@ export class Body {
   }
 
   #doubt({ line }: Row, problem: string): Error {
-    this.isInDoubt = true
+    this.#hasRefused = true
     return faultAt(line, problem)
   }
 

@@ -18,6 +18,8 @@ export const VALUE_COLUMN = 'value'
 export const REST_COLUMN = '*'
 /** The last title of a file that `quorate export` has written. */
 export const OWN_TITLE: string = `${REST_COLUMN}:json`
+/** As in spreadsheets. */
+export const COLUMNS_MAX = 16_384
 
 export function titleOf({ name, kind }: Column): string {
   return kind === 'text' ? name : `${name}:${kind}`

@@ -4,7 +4,16 @@ import { shown } from '../../core/base/shape.ts'
 import { parseValue } from '../../http/json/json-value.ts'
 import { ambiguityOf, decimalMarkOf, plainNumber } from '../../core/base/number-text.ts'
 import { Body } from './csv-body.ts'
-import { columnOf, KEY_COLUMN, REST_COLUMN, unguarded, VALUE_COLUMN, type Column } from './csv-cells.ts'
+import {
+  columnOf,
+  COLUMNS_MAX,
+  KEY_COLUMN,
+  OWN_TITLE,
+  REST_COLUMN,
+  unguarded,
+  VALUE_COLUMN,
+  type Column,
+} from './csv-cells.ts'
 import { formOf } from './csv-header.ts'
 import { IF_DUMP, isBlank, namesDelimiter, rowsOf, type CsvForm, type Row } from './csv-rows.ts'
 import { lower, ROWS_ABOVE, Titles } from './csv-titles.ts'
@@ -13,8 +22,6 @@ import { faultAt } from '../../runtime/system/text-file.ts'
 import { isRowOfTotals } from '../../core/base/totals.ts'
 import { checkJsonSize } from './json-size.ts'
 
-/** As in spreadsheets. */
-const COLUMNS_MAX = 16_384
 /** More than a row of a caption has. */
 const CAPTION_CHARS = 4096
 const NULL_CELL = '\\N'
@@ -34,9 +41,11 @@ export async function* csvEntries(
   let body: Body | undefined
   const caption: Row[] = []
   const entries = entriesOf(rowsOf(text, form, options.entryCharsMax), (row) => {
-    if (row.cells.length > COLUMNS_MAX)
+    // An export is read whole, however wide it is, and a key in it can be white space.
+    const isOwn = table?.isOwn ?? row.cells.includes(OWN_TITLE)
+    if (!isOwn && row.cells.length > COLUMNS_MAX)
       throw faultAt(row.line, `the row has more than ${COLUMNS_MAX} cells, which is the limit`)
-    if (isBlank(row)) return undefined
+    if (isBlank(row) && !(isOwn && row.cells.length > 1 && row.cells[0] !== '')) return undefined
     const kind = body?.kindOf(row)
     if (kind === 'entry like the titles') options.omissions.note(LIKE_TITLES, row.line)
     if (table !== undefined && kind !== 'titles') {
@@ -64,7 +73,8 @@ export async function* csvEntries(
     }
     body?.checkHasNoFooter()
   } catch (error) {
-    if (body?.isInDoubt !== true) yield held
+    const doubtfulFrom = body?.doubtfulFrom ?? Infinity
+    yield held.filter(({ line }) => line < doubtfulFrom)
     throw error
   }
   yield held
@@ -83,7 +93,7 @@ class Table {
   readonly #keyTitle: string
   readonly #isBare: boolean
   /** Whether `quorate export` has written the table, which guards against formulas and keeps the case of its titles. */
-  readonly #isOwn: boolean
+  readonly isOwn: boolean
   /** Whether the file could also be the text of a database. */
   readonly #mayBeDump: boolean
 
@@ -104,10 +114,10 @@ class Table {
     this.#isKeyApart = options.keyFields.length === 0
     const keyAt = this.#isKeyApart ? this.#key.get(KEY_COLUMN) : undefined
     const others = names.filter((name, at) => at !== keyAt && name !== '' && name !== REST_COLUMN)
-    this.#isOwn = this.#columns.some(({ name, kind }) => name === REST_COLUMN && kind === 'json')
-    this.#mayBeDump = options.format === undefined && !this.#isOwn && !(options.delimiter === '\t' && raw.includes('"'))
+    this.isOwn = this.#columns.some(({ name, kind }) => name === REST_COLUMN && kind === 'json')
+    this.#mayBeDump = options.format === undefined && !this.isOwn && !(options.delimiter === '\t' && raw.includes('"'))
     const [only = ''] = others.length === 1 ? others : []
-    this.#isBare = (this.#isOwn ? only : lower(only)) === VALUE_COLUMN
+    this.#isBare = (this.isOwn ? only : lower(only)) === VALUE_COLUMN
     this.#options = options
   }
 
@@ -171,7 +181,7 @@ class Table {
   }
 
   #textOf(cell: string): string {
-    return this.#isOwn ? unguarded(cell) : cell
+    return this.isOwn ? unguarded(cell) : cell
   }
 
   /** Commas between the cells come with decimal points. */

@@ -71,7 +71,7 @@ function bestOf(readings: readonly Reading[]): Reading | undefined {
   const { line } = best.header
   const rival = fromTop.find(
     ({ header, table }) =>
-      header.line < line && table.some((row) => row.line === line && row.cells.length === header.cells.length),
+      header.line < line && table.some((row) => row.line === line && row.cells.length >= header.cells.length),
   )
   if (rival === undefined) return best
   throw faultAt(

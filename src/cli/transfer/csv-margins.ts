@@ -11,6 +11,8 @@ import { ROWS_ABOVE } from './csv-titles.ts'
 const LABEL = /\S\s+\S|:\s*$/
 /** A label and its value. */
 const MARGIN_CELLS = 2
+/** Up to this many rows, a footer can go on with rows that are merely not full. */
+const PLAIN_ROWS = 4
 /** How `sort` orders lines, without a locale and with one. */
 const ORDERS: readonly ((a: string, b: string) => boolean)[] = [
   (a, b) => a <= b,
@@ -30,17 +32,17 @@ export function entryAbove({ caption, header, below }: FirstRows, keyAt: number)
   const lastSetOff = caption.findLastIndex((row, at) => linesBetween(row, caption[at + 1] ?? header) > spacing)
   const width = filledIn(header).length
   const hasLoneKeys = [header, ...below].some((row) => filledIn(row).length === 1)
-  const hasLabels = below.some((row) => isFull(row, width) && hasLabel(row))
+  const hasLabels = below.length === 0 || below.some((row) => isFull(row, width) && hasLabel(row))
   const orders = ORDERS.filter((isBefore) => below.every((row) => isBefore(header.raw, row.raw)))
   return caption.find((row, at) => {
     const filled = filledIn(row)
     if (!filled.includes(keyAt) || namesDelimiter(row)) return false
     const [isSetOff, isLabelled] = [at <= lastSetOff, hasLabel(row) && !hasLabels]
     const isSorted = row.cells.length > 1 && orders.some((isBefore) => isBefore(row.raw, header.raw))
-    if (isSorted && !isSetOff && !isLabelled) return true
+    if (isSorted && !isSetOff && (!isLabelled || filled.length > 1)) return true
     if (row.cells.length !== header.cells.length || (filled.length === 1 && !hasLoneKeys)) return false
     // All rows of a list have a single cell, so that is no sign for them or against them.
-    return width === 1 ? !isSetOff : !areTwo(filled.length < width, isSetOff, isLabelled)
+    return width === 1 ? !isSetOff : !areTwo(!isFull(row, width), isSetOff, isLabelled)
   })
 }
 
@@ -65,6 +67,7 @@ export class Footer {
 
   add(row: Row): void {
     const spacing = linesBetween(this.#above, row)
+    const isFirst = this.#spacing === Infinity
     const isSetOff = spacing > this.#spacing || this.#open?.isSetOff === true
     this.#above = row
     this.#spacing = Math.min(spacing, this.#spacing)
@@ -72,7 +75,7 @@ export class Footer {
     const isLabelled = !this.#hasLabels && hasLabel(row)
     const isLikely = isRowOfTotals(row.cells) || (cells <= MARGIN_CELLS && areTwo(cells === 1, isSetOff, isLabelled))
     const { start = row, rows = 0 } = this.#open ?? {}
-    const isPart = rows < ROWS_ABOVE && (isLikely || (rows > 0 && !isFull(row, this.#width)))
+    const isPart = isLikely ? !isFirst && rows < ROWS_ABOVE : rows > 0 && rows < PLAIN_ROWS && !isFull(row, this.#width)
     this.#open = isPart ? { start, rows: rows + 1, isSetOff } : undefined
     this.#hasLabels ||= isLabelled && !isPart
   }

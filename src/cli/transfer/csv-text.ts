@@ -1,6 +1,15 @@
 /** Writes entries as CSV rows for spreadsheets, with one column for each field of the first entries. */
 import { valueText } from '../../http/json/json-text.ts'
-import { guarded, KEY_COLUMN, OWN_TITLE, titleOf, VALUE_COLUMN, type CellKind, type Column } from './csv-cells.ts'
+import {
+  COLUMNS_MAX,
+  guarded,
+  KEY_COLUMN,
+  OWN_TITLE,
+  titleOf,
+  VALUE_COLUMN,
+  type CellKind,
+  type Column,
+} from './csv-cells.ts'
 import { isJson } from './json-lines.ts'
 import type { Form, OutgoingVersion } from './outgoing.ts'
 import { entryCount } from '../terminal/progress.ts'
@@ -12,6 +21,8 @@ const TITLE = /^[\p{L}_](?:[\p{L}\p{N}_ .-]*[\p{L}\p{N}_])?$/u
 
 /** The number of entries that determine the columns. */
 const SAMPLE_ENTRIES = 200
+/** The key and the rest have a column too. */
+const FIELD_COLUMNS_MAX = COLUMNS_MAX - 2
 
 export class CsvText implements Form {
   #sample: { readonly key: string; readonly value: unknown }[] = []
@@ -91,7 +102,7 @@ function columnsOf(objects: readonly Fields[]): readonly Column[] {
       if (TITLE.test(name) && lower !== KEY_COLUMN && !names.has(lower)) names.set(lower, name)
     }
   }
-  const columns = [...names.values()].map((name): Column => {
+  const columns = [...names.values()].slice(0, FIELD_COLUMNS_MAX).map((name): Column => {
     return { name, kind: kindOf(objects.filter((object) => Object.hasOwn(object, name)).map((object) => object[name])) }
   })
   return columns.length === 1 && columns[0]?.name === VALUE_COLUMN ? [] : columns

@@ -108,11 +108,25 @@ test('a field that the first entries lack: is kept', async () => {
   expect((await read(csvOf(entries))).entries).toEqual(Object.fromEntries(entries))
 })
 
+test.for([' ', '\n', '\uFEFF', '\0a'])('the key %j with an empty value: is read back', async (key) => {
+  const entries = { [key]: {}, b: {} }
+  expect(await read(csvOf(Object.entries(entries)))).toMatchObject({ entries, problem: undefined })
+})
+
+test('more fields than a spreadsheet has columns: are written within those, and read back from wider exports too', async () => {
+  const names = Array.from({ length: 17_000 }, (_, at) => `f${at}`)
+  const value = Object.fromEntries(names.map((name) => [name, 'x']))
+  const text = csvOf([['a', value]])
+  expect(text.slice(0, text.indexOf('\n')).split(',')).toHaveLength(16_384)
+  const wider = `key,${names.join()},*:json\na,${'x,'.repeat(names.length)}\n`
+  for (const file of [text, wider]) expect((await read(file)).entries).toEqual({ a: value })
+})
+
 test('any JSON values: written as CSV, they are read back', async () => {
   const name = fc.constantFrom('key', 'value', '*', 'a', 'A', 'a:number', '=b', ' c', 'c')
   const text = fc.oneof(
     fc.string({ unit: 'grapheme', maxLength: 5 }),
-    fc.constantFrom('=1', "'=1", 'a\r\nb', '\t', ' x', '1,5', ''),
+    fc.constantFrom('=1', "'=1", 'a\r\nb', '\t', ' x', '1,5', '', ' ', 'key', 'value', 'a|key|b|c|d|e'),
   )
   const scalar = fc.oneof(
     text,
@@ -124,8 +138,9 @@ test('any JSON values: written as CSV, they are read back', async () => {
     fc.array(scalar, { maxLength: 2 }),
     fc.dictionary(name, scalar, { maxKeys: 3, noNullPrototype: true }),
   )
-  const entries = fc.uniqueArray(fc.tuple(fc.constantFrom('k', '=k', '"', ';', "'-", 'a b', 'ä'), value), {
-    selector: ([key]) => key,
+  const key = fc.constantFrom('k', '=k', '"', ';', "'-", 'a b', 'ä', ' ', '\uFEFF', 'key', 'Total', 'sep=;')
+  const entries = fc.uniqueArray(fc.tuple(key, value), {
+    selector: ([one]) => one,
     minLength: 1,
   })
   await holds(
