@@ -41,7 +41,8 @@ export const importCommand: Command = {
     ...CLIENT_OPTIONS,
   },
   notes: `FILE is - for the standard input. The format is detected, and the file may be compressed with gzip. Each entry replaces the
-current value of its key, so you can repeat an import that has failed. If more than captions and headers is left out, it exits with 1.
+current value of its key, so you can repeat an import that has failed.
+If the command leaves out more than captions and headers, it exits with 1.
 --format dump reads the text of PostgreSQL's COPY and of MySQL, with \\N for NULL and escapes in place of quotes.
 ${CLIENT_NOTES}`,
   examples: [
